@@ -120,13 +120,17 @@ func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (i
 	if d < 0 {
 		return 0, fmt.Errorf("%w: the extension is negative", ErrBadRequest)
 	}
-	var out struct{ Renewed int }
 	body := map[string]int{"seconds": wholeSeconds(d)}
-	err := c.exchange(ctx, true, http.MethodPost, api("lease", leaseID, "extend"), body, &out)
-	if err == nil && out.Renewed == 0 {
-		err = &Error{Status: http.StatusOK, Text: textLeaseLost}
+	switch out, err := post[renewal](ctx, c, true, api("lease", leaseID, "extend"), body); {
+	case err != nil:
+		return 0, err
+	case out.Renewed == nil:
+		return 0, errNotTheBroker
+	case *out.Renewed == 0:
+		return 0, &Error{Status: http.StatusOK, Text: textLeaseLost}
+	default:
+		return *out.Renewed, nil
 	}
-	return out.Renewed, err
 }
 
 // wholeSeconds rounds d up to at least one second. The result is at most 68 years, so that

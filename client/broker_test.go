@@ -31,6 +31,7 @@ type rig struct {
 
 	mu    sync.Mutex
 	lose  string // the next response for a path with this text is lost
+	stall string // requests for a path with this text get no response, and do not reach the broker
 	full  bool   // an ack with the text "large" gets 507
 	paths []string
 }
@@ -51,10 +52,14 @@ func newRig(t *testing.T, env ...string) *rig {
 		if lose {
 			r.lose = ""
 		}
-		full := r.full
+		full, stall := r.full, r.stall != "" && strings.Contains(req.URL.Path, r.stall)
 		r.mu.Unlock()
+		if stall {
+			<-t.Context().Done()
+			panic(http.ErrAbortHandler)
+		}
 		if full && strings.Contains(peekBody(t, req), "large") {
-			http.Error(w, `{"error":"the disk is full"}`, http.StatusInsufficientStorage)
+			refuse(w, http.StatusInsufficientStorage, "storage_full", `{"error":"the disk is full"}`)
 			return
 		}
 		if lose {
@@ -95,6 +100,12 @@ func (r *rig) loseNext(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lose = path
+}
+
+func (r *rig) stallAll(path string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stall = path
 }
 
 // requests counts the proxied requests whose path contains text.

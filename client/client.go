@@ -133,8 +133,8 @@ type Error struct {
 	Text   string
 	Reason string // a finer code, which the key-value, lock and timer routes give
 
-	// Foreign means that the response is not the broker's own, but for example a proxy's. It then
-	// says nothing about the request, so its 404 does not match [ErrNotFound].
+	// Foreign means that the response is not the broker's own, whose errors have the header X-Queen-Code, but for
+	// example a proxy's. It then says nothing about the request, so its 404 does not match [ErrNotFound].
 	Foreign bool
 }
 
@@ -175,6 +175,10 @@ func (r response) checkOrigin(path string) error {
 			return nil
 		}
 	}
+	return r.foreign()
+}
+
+func (r response) foreign() error {
 	return &Error{Status: r.status, Text: errNotTheBroker.Error(), Foreign: true}
 }
 
@@ -267,7 +271,7 @@ func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait ti
 		}
 		return response{resp.Header, text, resp.StatusCode}, 0, nil
 	}
-	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
+	failure := parseError(resp, text) // the status counts even when its body was cut off
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
 	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" ||
 		failure.Code == codeStorageUnavailable || strings.HasSuffix(failure.Reason, "no_leader") {
@@ -316,7 +320,7 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
 		text, err := io.ReadAll(resp.Body)
-		return errors.Join(parseError(resp.StatusCode, text), err)
+		return errors.Join(parseError(resp, text), err)
 	}
 	if err := take(resp.Body); err != nil {
 		return err
@@ -327,9 +331,10 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	return nil
 }
 
-// parseError decodes the body of an error response.
-func parseError(status int, body []byte) *Error {
-	e := &Error{Status: status}
+// parseError decodes the body of an error response. That of a foreign one counts too, because a tool may be talking to
+// a Queen server.
+func parseError(resp *http.Response, body []byte) *Error {
+	e := &Error{Status: resp.StatusCode, Foreign: resp.Header.Get("X-Queen-Code") == ""}
 	var said struct {
 		Error, Code, Reason, Detail, Hint string
 		RequiredRoles                     []string
@@ -340,8 +345,7 @@ func parseError(status int, body []byte) *Error {
 	if said.Detail != "" && said.Code == "" { // the shape of the key-value, lock and timer routes
 		e.Text, e.Code, e.Reason = said.Detail, said.Error, said.Reason
 	}
-	e.Foreign = e.Text == ""
-	e.Text = cmp.Or(e.Text, http.StatusText(status))
+	e.Text = cmp.Or(e.Text, http.StatusText(e.Status))
 	if said.Hint != "" {
 		e.Text += ": " + said.Hint
 	}

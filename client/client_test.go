@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"gotest.tools/v3/assert"
 )
 
 // answering returns a client for a test server that runs handler.
@@ -21,6 +23,12 @@ func answering(t *testing.T, handler http.HandlerFunc) *Client {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// refuse responds with an error of the broker.
+func refuse(w http.ResponseWriter, status int, code, body string) {
+	w.Header().Set("X-Queen-Code", code)
+	http.Error(w, body, status)
 }
 
 func TestNamesAreEscapedSegmentBySegment(t *testing.T) {
@@ -92,13 +100,13 @@ func TestAWriteWhoseFateIsUnknownIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestARefusalNamesTheRolesThatWouldDo(t *testing.T) {
+func TestARefusalNamesTheCallAndTheRolesThatWouldDo(t *testing.T) {
 	c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"error":"Insufficient permissions","requiredRoles":["read-write","admin"]}`, http.StatusForbidden)
+		refuse(w, http.StatusForbidden, "forbidden", `{"error":"No","requiredRoles":["read-write","admin"]}`)
 	})
-	if _, err := c.Queues(t.Context()); err == nil || !strings.Contains(err.Error(), "needs the role read-write or admin") {
-		t.Error(err)
-	}
+	c.verbatim = false
+	_, err := c.Queues(t.Context())
+	assert.Error(t, err, "GET /api/v1/resources/queues: No: the token needs the role read-write or admin (403)")
 }
 
 // JSON encoding replaces invalid bytes, so two different ids would reach the broker as one,
@@ -128,7 +136,7 @@ func TestCL17_OnlyACodeThatSaysNothingWasDoneMakesAnyRequestSafeToRepeat(t *test
 			c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 				if calls++; calls == 1 {
 					w.Header().Set("Retry-After", "1")
-					http.Error(w, `{"error":"e","code":"`+code+`"}`, http.StatusServiceUnavailable)
+					refuse(w, http.StatusServiceUnavailable, code, `{"error":"e","code":"`+code+`"}`)
 				} else {
 					w.WriteHeader(http.StatusNoContent)
 				}
@@ -151,7 +159,7 @@ func TestATimeoutDuringARetryNamesTheRefusalBeforeIt(t *testing.T) {
 				expire(context.DeadlineExceeded)
 				<-r.Context().Done()
 			}
-			http.Error(w, `{"error":"e","code":"no_leader"}`, http.StatusServiceUnavailable)
+			refuse(w, http.StatusServiceUnavailable, "no_leader", `{"error":"e","code":"no_leader"}`)
 		})
 		c.verbatim, c.after = verbatim, func(time.Duration) <-chan time.Time { return time.After(0) }
 		_, err := c.Call(ctx, http.MethodGet, "/api/v1/status", nil, nil)

@@ -131,7 +131,7 @@ type session struct {
 	preset    string // of its pops
 
 	stop func(error)  // begins a shutdown, after which the session returns that error
-	hung atomic.Int64 // the handlers that have given up their places, and still run
+	hung atomic.Int64 // the handlers that have timed out and given up their places, and still run
 
 	report func(error)                        // passes an error to OnError
 	ack    func(context.Context, []Ack) error // makes one call for the acks of a run
@@ -178,6 +178,8 @@ func (s *session) pop(ctx context.Context, p Pop) Claimed {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		claimed, err := s.popOnce(ctx, p)
 		switch {
+		case err == nil && len(claimed.Messages) == 0 && p.Wait > 0 && endedEarly(claimed.sent):
+			s.client.sleep(ctx, backoff(failures))
 		case err == nil:
 			for i := range claimed.Messages {
 				claimed.Messages[i].Queue = p.Queue
@@ -194,6 +196,9 @@ func (s *session) pop(ctx context.Context, p Pop) Claimed {
 	}
 	return Claimed{}
 }
+
+// endedEarly reports whether an empty long poll was too short to be repeated at once. A proxy may have responded.
+func endedEarly(sent time.Time) bool { return time.Since(sent) < time.Second }
 
 func (s *session) popOnce(consuming context.Context, p Pop) (Claimed, error) {
 	s.polling.RLock()

@@ -261,7 +261,7 @@ func TestConsumeSurvivesRestarts(t *testing.T) {
 
 func TestConsumeReturnsALastingRejection(t *testing.T) {
 	c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"error":"Authentication required"}`, http.StatusUnauthorized)
+		refuse(w, http.StatusUnauthorized, "unauthorized", `{"error":"Authentication required"}`)
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

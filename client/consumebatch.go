@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -76,7 +77,7 @@ func (r *run) do(ctx context.Context) {
 		}
 		if crash, ok := err.(*panicError); ok && !handler.recovers {
 			panicked = true
-			r.report(fmt.Errorf("message %q: %w", m.TransactionID, crash))
+			r.report(fmt.Errorf("message %q: %w", m.JobID(), crash))
 			panic(crash.value)
 		}
 		switch {
@@ -103,21 +104,30 @@ func (r *run) do(ctx context.Context) {
 			err = cmp.Or(err, result.leftOut)
 		}
 		if err != nil {
-			r.report(fmt.Errorf("message %q: %w", m.TransactionID, err))
+			r.report(fmt.Errorf("message %q: %w", m.JobID(), err))
 		}
 	}
 	rest = nil
 }
 
-// excuseAtShutdown waits a moment, and turns failures into retries if a shutdown has begun by then. A signal to all
-// processes of a service can end the child of a handler before it reaches the worker.
+// excuseAtShutdown turns failures into retries if a shutdown has begun. A signal to all processes of a service can end
+// the child of a handler before it reaches the worker, so it waits a moment after an error that suggests this.
 func (r *run) excuseAtShutdown(consuming context.Context, failures []Ack) []Ack {
-	if len(failures) > 0 && !r.client.sleep(consuming, signalDelay) {
+	if slices.ContainsFunc(failures, suggestsEndedChild) {
+		r.client.sleep(consuming, signalDelay)
+	}
+	if consuming.Err() != nil {
 		for i := range failures {
 			failures[i].Status, failures[i].RetryLimit = AckRetry, nil
 		}
 	}
 	return failures
+}
+
+// suggestsEndedChild looks for the errors of a process and its pipes. It reads the text, as handlers often do not wrap.
+func suggestsEndedChild(failure Ack) bool {
+	signs := []string{"signal: ", "exit status ", "exec.ExitError", "broken pipe", "EOF"}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(failure.Error, sign) })
 }
 
 func (r *run) lost() bool { return r.leased.Err() != nil || r.lease.remaining() <= 0 }

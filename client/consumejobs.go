@@ -62,7 +62,7 @@ func SetResult(ctx context.Context, v any) error {
 	if !ok {
 		return errNoHandler
 	}
-	if hand.completed.Load() {
+	if hand.stepping.Load() {
 		return errors.New("the result must be set before the handler completes its message")
 	}
 	text, err := encodeResult(v)
@@ -165,7 +165,8 @@ func (r *ackRound) send(ctx context.Context, all []Ack) error {
 		r.noRoom[acks[0].PartitionID], r.postponed = true, append(r.postponed, acks[0])
 		return nil
 	}
-	r.report(fmt.Errorf("message %q: %w", acks[0].TransactionID, resultLeftOut(err)))
+	i := slices.IndexFunc(r.messages, func(m Message) bool { return m.TransactionID == acks[0].TransactionID })
+	r.report(fmt.Errorf("message %q: %w", r.messages[i].JobID(), resultLeftOut(err)))
 	acks[0].Result = ""
 	return r.ackPatiently(ctx, acks)
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -68,6 +70,42 @@ func nackFor(m Message, group string, retries *int, err error) (nack Ack, delaye
 	return nack, delayed
 }
 
+// usable returns the error of a handler, or a plain one in its place if package errors could not search its chain.
+func usable(err error) (safe error) {
+	if err == nil {
+		return nil
+	}
+	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() {
+		return fmt.Errorf("the handler has returned a nil %T as its error", err)
+	}
+	defer func() {
+		if recover() != nil { // usually in a method of a nil pointer further down
+			safe = errors.New(fmt.Sprint(err))
+		}
+	}()
+	if !endsWithin(err, 10_000) { // its Error method may not end either
+		return fmt.Errorf("the handler has returned a %T with a cycle of causes", err)
+	}
+	nackFor(Message{}, "", nil, err) // calls the Is and As methods of the chain
+	return err
+}
+
+// endsWithin reports whether each branch of the chain of err has at most depth errors.
+func endsWithin(err error, depth int) bool {
+	return depth > 0 && !slices.ContainsFunc(causes(err), func(cause error) bool { return !endsWithin(cause, depth-1) })
+}
+
+// causes returns the errors that err wraps directly.
+func causes(err error) []error {
+	switch wrapper := err.(type) {
+	case interface{ Unwrap() error }:
+		return []error{wrapper.Unwrap()}
+	case interface{ Unwrap() []error }:
+		return wrapper.Unwrap()
+	}
+	return nil
+}
+
 // maxErrorBytes bounds the error of an ack, of which a message takes at most half.
 const maxErrorBytes = 8 << 10
 
@@ -96,13 +134,8 @@ func errorTypes(err error) (names []string) {
 	default:
 		names = append(names, name)
 	}
-	switch wrapper := err.(type) {
-	case interface{ Unwrap() error }:
-		names = append(names, errorTypes(wrapper.Unwrap())...)
-	case interface{ Unwrap() []error }:
-		for _, cause := range wrapper.Unwrap() {
-			names = append(names, errorTypes(cause)...)
-		}
+	for _, cause := range causes(err) {
+		names = append(names, errorTypes(cause)...)
 	}
 	return names
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync/atomic"
 	"time"
 )
@@ -16,8 +15,8 @@ import (
 // itself, except through [Complete].
 type Handler func(ctx context.Context, m Message) error
 
-// ErrHandlersHang ends a worker when as many of its handlers as its Concurrency go on after their time limit or the
-// loss of their lease. Go cannot end a goroutine, so the program should exit and be restarted.
+// ErrHandlersHang ends a worker when as many of its handlers as its Concurrency go on after their time limit.
+// Go cannot end a goroutine, so the program should exit and be restarted.
 var ErrHandlersHang = errors.New("too many handlers ignore the end of their context")
 
 // hangGrace is how long such a handler keeps its place.
@@ -31,7 +30,8 @@ type inHand struct {
 	later     []Message // the rest of its run
 	result    atomic.Pointer[jobResult]
 	unsettled atomic.Pointer[error] // of the last step, unless that has committed or was refused
-	completed atomic.Bool
+	stepping  atomic.Bool           // a step is under way or has committed
+	completed atomic.Bool           // a step has committed
 	cancelled atomic.Bool
 
 	// These derive from the contexts of the run, so that a cancel ends no other handler.
@@ -55,17 +55,30 @@ func (hand *inHand) call(h TaskHandler) error {
 	if h.timeout > 0 {
 		timeout = time.After(h.timeout)
 	}
-	select {
-	case err := <-done:
-		return err
-	case <-hand.run.leased.Done():
-		return hand.awaitOrLeave(done)
-	case <-timeout:
+	var deadline <-chan time.Time
+	for lost := hand.run.leased.Done(); ; {
+		select {
+		case err := <-done:
+			return err
+		case <-lost: // in an outage a healthy handler goes on too, so it keeps its place until a time limit
+			lost = nil
+			if at := hand.run.lease.deadline; !at.IsZero() {
+				deadline = time.After(time.Until(at))
+			}
+		case <-deadline:
+			return hand.awaitOrLeave(done)
+		case <-timeout:
+			return hand.timeOut(done, h.timeout)
+		}
 	}
+}
+
+// timeOut stops a handler at the Timeout of its task.
+func (hand *inHand) timeOut(done <-chan error, after time.Duration) error {
 	hand.stop(ErrJobTimedOut)
 	err := hand.awaitOrLeave(done)
 	if err != nil { // a failure even if the handler asks for a free retry, or if its hanging stops the worker
-		return FailAfter(0, fmt.Errorf("timed out after %v: %w", h.timeout, err))
+		return FailAfter(0, fmt.Errorf("timed out after %v: %w", after, err))
 	}
 	return nil
 }
@@ -79,10 +92,7 @@ func (hand *inHand) invoke(handle Handler, done chan<- error) {
 		}
 		done <- err
 	}()
-	err = handle(context.WithValue(hand.working, inHandKey{}, hand), hand.message)
-	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() { // whose methods would panic
-		err = fmt.Errorf("the handler has returned a nil %T as its error", err)
-	}
+	err = usable(handle(context.WithValue(hand.working, inHandKey{}, hand), hand.message))
 	if step := hand.unsettled.Load(); err == nil && step != nil {
 		err = *step
 	}
@@ -90,7 +100,7 @@ func (hand *inHand) invoke(handle Handler, done chan<- error) {
 
 var errGoexit = errors.New("the handler has ended its goroutine")
 
-// awaitOrLeave waits for a handler that was told to stop, but only for hangGrace.
+// awaitOrLeave waits for a handler that has timed out, but only for hangGrace.
 func (hand *inHand) awaitOrLeave(done <-chan error) error {
 	select {
 	case err := <-done:
@@ -99,7 +109,7 @@ func (hand *inHand) awaitOrLeave(done <-chan error) error {
 	}
 	s := hand.run.session
 	if hung := s.hung.Add(1); hung >= int64(s.options.Concurrency) {
-		id := hand.message.TransactionID
+		id := hand.message.JobID()
 		s.stop(fmt.Errorf("%w: %d still running, the last for message %q", ErrHandlersHang, hung, id))
 	}
 	go func() {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
 // output is a step that pushes one message to the queue "results". Its id is random, so a step that is
@@ -116,6 +118,34 @@ func TestAStepThatHasNotArrivedIsNotLostWithItsError(t *testing.T) {
 	w.finish(w.next("a1"))
 }
 
+func TestAStepThatIsUnderWayWhenItsHandlerReturnsIsNotLost(t *testing.T) {
+	r := newRig(t)
+	r.push("a1 a2")
+	r.stallAll("/transaction")
+	w := r.consume(r.proxied, ConsumeOptions{})
+	call := w.next("a1")
+	go Complete(call.ctx, output()) //nolint:errcheck // nobody awaits it
+	harness.Await(t, time.Minute, time.Millisecond, "the step", func() bool { return r.requests("/transaction") > 0 })
+	call.result <- nil
+	w.next("a1")
+}
+
+func TestAStepThatIsUnderWayWhenItsHandlerIsLeftBehindIsNotLost(t *testing.T) {
+	r := newRig(t)
+	r.push("a1 a2")
+	r.stallAll("/transaction")
+	task := Task[string]{Queue: "q", Retries: new(0), Timeout: 100 * time.Millisecond}
+	r.work(r.proxied, ConsumeOptions{Concurrency: 2, Batch: 2}, task.Handle(
+		func(ctx context.Context, _ Message, id string) (err error) {
+			if id == "a1" {
+				_, err = Complete(context.WithoutCancel(ctx), output())
+			}
+			return err
+		}))
+	r.ends(orderedRef("a1"), JobFailed, "")
+	r.ends(orderedRef("a2"), JobCompleted, "")
+}
+
 func TestAStepLeavesOutAResultThatIsRefused(t *testing.T) {
 	r := newRig(t, "QUEEN_MAX_BODY_BYTES=65536")
 	r.pushJobs(nil, "a")
@@ -138,6 +168,31 @@ func TestAFailureJustBeforeAShutdownIsNotCharged(t *testing.T) {
 	o := ConsumeOptions{Queue: "q", OnError: func(error) { stop() }}
 	r.ok(r.direct.Consume(ctx, o, func(context.Context, Message) error { return errors.New("signal: terminated") }))
 	r.pop("", "a")
+}
+
+func TestOnlyAFailureThatMayComeFromAChildProcessWaitsForAShutdown(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(nil, "a")
+	r.direct.after = func(d time.Duration) <-chan time.Time {
+		if d == signalDelay {
+			t.Error("the failure has waited")
+		}
+		return time.After(d)
+	}
+	r.consume(r.direct, ConsumeOptions{}).next("a").result <- errors.New("declined")
+	r.ends(jobRef("a"), JobFailed, "")
+}
+
+func TestAHandlerThatOutlastsItsLeaseKeepsItsPlaceUntilItsTimeLimit(t *testing.T) {
+	r := newRig(t)
+	const limit = 6 * time.Second
+	r.pushJobs(map[string]any{"maxRunSeconds": limit.Seconds()}, "a")
+	r.stallAll("/extend")
+	began := time.Now()
+	w := r.consume(r.proxied, ConsumeOptions{Lease: time.Second})
+	receive(r, w.next("a").ctx.Done())
+	r.is(receive(r, w.done), ErrHandlersHang)
+	r.equal([]any{time.Since(began) > limit, r.requests("/pop")}, []any{true, 1})
 }
 
 func TestAHandlerThatHangsBeyondTheTimeLimitEndsItsOnlyWorker(t *testing.T) {

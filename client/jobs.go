@@ -97,7 +97,7 @@ func (ref JobRef) check() error {
 }
 
 // callJob makes a request to the route of a job, or to that of an action below it.
-func callJob[T any](
+func callJob[T interface{ fromBroker() bool }](
 	ctx context.Context, c *Client, ref JobRef, repeatable bool, action string, body any,
 ) (out T, err error) {
 	if err := ref.check(); err != nil {
@@ -114,8 +114,21 @@ func callJob[T any](
 	if err == nil {
 		err = reply.decode(method, path, &out)
 	}
-	return out, err
+	if err != nil || out.fromBroker() {
+		return out, err
+	}
+	if method == http.MethodGet {
+		return out, reply.foreign()
+	}
+	return out, fmt.Errorf("%w: %w", ErrOutcomeUnknown, reply.foreign())
 }
+
+func (j Job) fromBroker() bool { return j.State != "" || len(j.Groups) > 0 }
+
+// progressStored is the response to the progress of a job.
+type progressStored struct{ Cancelled *bool }
+
+func (p progressStored) fromBroker() bool { return p.Cancelled != nil }
 
 // Job looks up a job. If the broker does not know it, the error matches [ErrNotFound].
 func (c *Client) Job(ctx context.Context, ref JobRef) (Job, error) {
@@ -270,6 +283,6 @@ func (c *Client) SetJobProgress(
 	ctx context.Context, ref JobRef, leaseID string, progress any,
 ) (cancelled bool, err error) {
 	body := map[string]any{"leaseId": leaseID, "progress": progress}
-	out, err := callJob[struct{ Cancelled bool }](ctx, c, ref, true, "progress", body)
-	return out.Cancelled, err
+	out, err := callJob[progressStored](ctx, c, ref, true, "progress", body)
+	return err == nil && *out.Cancelled, err
 }

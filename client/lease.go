@@ -19,6 +19,8 @@ type heldLease struct {
 	expiry atomic.Pointer[time.Time]
 	limit  time.Time // from when the broker may have ended it for maxRunSeconds; zero means never
 
+	deadline time.Time // when its handlers time out for maxRunSeconds; zero means never
+
 	mu         sync.Mutex
 	partitions map[string]*heldPartition // those that are renewed, by id
 	loss       error                     // the first
@@ -48,8 +50,8 @@ func (c *Client) keepLease(
 	if maxRun > 0 {
 		// The broker counts from the claim, which was a little earlier than its response.
 		l.limit = time.Now().Add(maxRun - min(maxRun/4, time.Second))
+		l.deadline = time.Now().Add(maxRun)
 	}
-	deadline := time.Now().Add(maxRun)
 	// A long poll does not tell when the lease began, and its response may have been held up. Only a renewal then
 	// shows whether a handler may start.
 	if l.remaining() < length/4 {
@@ -60,7 +62,7 @@ func (c *Client) keepLease(
 	go func() {
 		defer close(l.ended)
 		if maxRun > 0 {
-			defer time.AfterFunc(time.Until(deadline), l.timeOut).Stop()
+			defer time.AfterFunc(time.Until(l.deadline), l.timeOut).Stop()
 		}
 		c.renew(ctx, l)
 	}()

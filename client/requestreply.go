@@ -88,11 +88,15 @@ type Responder func(ctx context.Context, request json.RawMessage) (reply json.Ra
 // network and the broker, which can lose requests, and returns any other error, such as that of an invalid token.
 func (c *Client) Respond(ctx context.Context, queue string, handle Responder) error {
 	for failures := 0; ctx.Err() == nil; {
+		sent := time.Now()
 		messages, err := c.PopEphemeral(ctx, EphemeralPop{Queue: queue, Wait: pollTime, AutoAck: true})
 		if len(messages) > 0 {
 			err = c.answer(ctx, queue, messages[0].Payload, handle)
 		}
 		switch {
+		case err == nil && len(messages) == 0 && endedEarly(sent):
+			failures++
+			c.sleep(ctx, backoff(failures))
 		case err == nil || ctx.Err() != nil:
 			failures = 0
 		case transient(err) || errors.Is(err, ErrUnavailable):

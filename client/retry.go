@@ -106,6 +106,9 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		if err == nil {
 			return reply, nil
 		}
+		if errors.Is(err, ErrForbidden) { // a worker makes many kinds of calls, of which a token may allow only some
+			err = fmt.Errorf("%s %s: %w", method, req.URL.Path, err)
+		}
 		mismatch := tlsMismatch(err)
 		if ctx.Err() != nil {
 			err = withEarlierFailure(err, before)

@@ -124,7 +124,12 @@ type DeadLetter struct {
 	Attempts   int64   `json:"attempts,omitempty"`
 	Producer   *string `json:"originalProducerSub,omitempty"`
 	OriginalID string  `json:"originalId,omitempty"`
+
+	OriginalTransactionID string `json:"originalTransactionId,omitempty"` // as in [Message]
 }
+
+// JobID returns the id of the job that has failed, like [Message.JobID].
+func (d DeadLetter) JobID() string { return cmp.Or(d.OriginalTransactionID, d.TransactionID) }
 
 // DeadLetters is one page of dead letters.
 type DeadLetters struct {
@@ -309,6 +314,11 @@ type Position struct {
 	Partition string `json:"partition"`
 	Offset    int64  `json:"offset"`
 	MaxBytes  int64  `json:"maxBytes,omitempty"`
+
+	// PreviousTime is the Time of the last record that the reader has seen. If a newer message lies before Offset, as
+	// after a restore or in a recreated queue, the result has the Error OFFSET_DIVERGED, and [Client.FindOffsets] tells
+	// where to go on.
+	PreviousTime string `json:"previousTs,omitempty"`
 
 	OriginalIDs bool `json:"originalIds,omitempty"` // a record that has no OriginalID gets its own id as that
 }

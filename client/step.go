@@ -22,9 +22,10 @@ func Complete(ctx context.Context, t Transaction) (Committed, error) {
 	if !ok {
 		return Committed{}, errors.New("only a handler of Consume can complete its message, with its own context")
 	}
-	if !hand.completed.CompareAndSwap(false, true) {
+	if !hand.stepping.CompareAndSwap(false, true) {
 		return Committed{}, errors.New("the handler has already completed its message")
 	}
+	hand.unsettled.Store(new(errStepUnderWay))
 	r, m := hand.run, hand.message
 	if !slices.ContainsFunc(hand.later, func(next Message) bool { return next.PartitionID == m.PartitionID }) {
 		r.lease.setEnding(true, m)
@@ -35,18 +36,22 @@ func Complete(ctx context.Context, t Transaction) (Committed, error) {
 	})
 	t.Acks = slices.Concat(earlier, []Ack{hand.completion()}, t.Acks)
 	done, err := hand.commit(ctx, t, t.Acks[:len(earlier)+1])
-	hand.unsettled.Store(nil)
+	hand.completed.Store(err == nil) // first, because a handler that has not waited may return at any time
+	if err != nil && transient(err) {
+		hand.unsettled.Store(&err)
+	} else {
+		hand.unsettled.Store(nil)
+	}
 	if err != nil {
-		if transient(err) {
-			hand.unsettled.Store(&err)
-		}
 		r.lease.setEnding(false, m)
-		hand.completed.Store(false)
+		hand.stepping.Store(false)
 		return done, err
 	}
 	done.Messages = done.Messages[len(earlier):]
 	return done, nil
 }
+
+var errStepUnderWay = errors.New("the handler has returned before its call of Complete")
 
 // commit sends the transaction of a step. own are those of its acks whose results it leaves out if they are refused.
 func (hand *inHand) commit(ctx context.Context, t Transaction, own []Ack) (Committed, error) {

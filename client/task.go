@@ -59,19 +59,30 @@ type TaskHandler struct {
 
 type taskID struct{ queue, name string }
 
-// Handle gives the task a [Handler] that also gets the payload. One that does not fit a T fails its job. A number
-// in an interface value is a [json.Number], so that it stays exact.
+// Handle gives the task a [Handler] that also gets the payload. One that does not fit a T fails its job, as does an
+// unknown field, or null unless the zero T encodes as that. A number in an interface value is an exact [json.Number].
 func (t Task[T]) Handle(handle func(ctx context.Context, m Message, payload T) error) TaskHandler {
 	decoding := func(ctx context.Context, m Message) error {
-		var payload T
-		decoder := json.NewDecoder(bytes.NewReader(m.Data))
-		decoder.UseNumber()
-		if err := decoder.Decode(&payload); err != nil {
+		payload, err := decodePayload[T](m.Data)
+		if err != nil {
 			return fmt.Errorf("decoding the payload: %w", err)
 		}
 		return handle(ctx, m, payload)
 	}
 	return TaskHandler{taskID{t.Queue, t.Name}, decoding, t.Retries, t.Timeout, true}
+}
+
+func decodePayload[T any](data []byte) (payload T, err error) {
+	if string(data) == "null" { // which package json takes for any type
+		if zero, err := json.Marshal(&payload); err != nil || string(zero) != "null" {
+			return payload, fmt.Errorf("null is no %T", payload)
+		}
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	decoder.DisallowUnknownFields()
+	err = decoder.Decode(&payload)
+	return payload, err
 }
 
 // ErrUnknownJob fails a job whose name has no handler. Its retries can reach a worker that has one.

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"runtime"
 	"sort"
@@ -13,6 +15,14 @@ import (
 	"gotest.tools/v3/assert/cmp"
 )
 
+// work runs a worker until the test ends.
+func (r *rig) work(c *Client, o ConsumeOptions, handlers ...TaskHandler) {
+	o.OnError = func(error) {}
+	done := make(chan error, 1)
+	go func() { done <- c.Work(r.Context(), o, handlers...) }()
+	r.Cleanup(func() { r.ok(<-done) })
+}
+
 func TestWhateverAHandlerDoesFailsOnlyItsJob(t *testing.T) {
 	r := newRig(t)
 	task := Task[string]{Queue: "q", Name: "n", Retries: new(0)}
@@ -22,12 +32,17 @@ func TestWhateverAHandlerDoesFailsOnlyItsJob(t *testing.T) {
 			sort.Search(1, func(int) bool { panic("bug") })
 		case "exit":
 			runtime.Goexit()
+		case "wrapped nil":
+			return fmt.Errorf("declined: %w", (*fs.PathError)(nil))
+		case "cycle":
+			cycle := &fs.PathError{}
+			cycle.Err = errors.Join(cycle, cycle)
+			return cycle
 		}
 		return (*fs.PathError)(nil)
 	})
-	ctx, stop := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- r.direct.Work(ctx, ConsumeOptions{OnError: func(error) {}}, handler) }()
+	ctx := t.Context()
+	r.work(r.direct, ConsumeOptions{}, handler)
 	f := func(item Item, want string) {
 		t.Helper()
 		ref, err := r.direct.Enqueue(ctx, item)
@@ -40,9 +55,22 @@ func TestWhateverAHandlerDoesFailsOnlyItsJob(t *testing.T) {
 	f(task.Item("panic"), `^panic: bug\n    at sort.Search \(.*search.go:\d+\)$`)
 	f(task.Item("exit"), "ended its goroutine")
 	f(task.Item("nil"), `a nil \*fs.PathError`)
+	f(task.Item("wrapped nil"), `^declined: <nil>$`)
+	f(task.Item("cycle"), `a \*fs.PathError with a cycle of causes`)
 	f(Task[int]{Queue: "q", Name: "n"}.Item(1), `^decoding the payload: .*\nType: \*json.UnmarshalTypeError$`)
-	stop()
-	r.ok(<-done)
+}
+
+func TestAPayloadMustFitItsTask(t *testing.T) {
+	type mail struct{ To string }
+	f := func(h TaskHandler, payload, want string) {
+		t.Helper()
+		assert.Equal(t, fmt.Sprint(h.handle(t.Context(), Message{Data: []byte(payload)})), want)
+	}
+	byValue := Task[mail]{}.Handle(func(_ context.Context, _ Message, m mail) error { return errors.New(m.To) })
+	f(byValue, `{"to":"ann"}`, "ann")
+	f(byValue, `{"email":"ann"}`, `decoding the payload: json: unknown field "email"`)
+	f(byValue, `null`, "decoding the payload: null is no client.mail")
+	f(Task[*mail]{}.Handle(func(context.Context, Message, *mail) error { return nil }), `null`, "<nil>")
 }
 
 func TestATimeoutIsChargedAlthoughItsHandlerEndsTheWorker(t *testing.T) {

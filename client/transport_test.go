@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 )
@@ -192,7 +194,7 @@ func TestWarningsReachTheApplication(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["X-Queen-Warning"] = sent
 		if r.Method == http.MethodDelete {
-			http.Error(w, `{"error":"bad"}`, http.StatusBadRequest)
+			refuse(w, http.StatusBadRequest, "bad_request", `{"error":"bad"}`)
 		}
 	}))
 	defer s.Close()
@@ -204,9 +206,50 @@ func TestWarningsReachTheApplication(t *testing.T) {
 	assert.DeepEqual(t, got, slices.Concat(sent, sent))
 }
 
+const gatewayError = `{"error":"No Route","code":"route_not_found"}`
+
+func TestAForeignErrorKeepsItsText(t *testing.T) {
+	c := answering(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, gatewayError, http.StatusNotFound) })
+	_, err := c.Queues(t.Context())
+	assert.DeepEqual(t, err, &Error{Status: 404, Code: "route_not_found", Text: "No Route", Foreign: true})
+}
+
+func TestTheEmptySuccessOfAProxyIsNoSuccessAndCausesNoHotLoop(t *testing.T) {
+	for status, body := range map[int]string{http.StatusNoContent: "", http.StatusOK: `{"status":"maintenance"}`} {
+		var requests atomic.Int64
+		c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			http.Error(w, body, status)
+		})
+		c.verbatim = false
+		f := func(_ any, err error) {
+			t.Helper()
+			assert.ErrorContains(t, err, errNotTheBroker.Error())
+		}
+		f(c.Job(t.Context(), jobRef("a")))
+		f(c.CancelJob(t.Context(), jobRef("a")))
+		f(c.RetryJob(t.Context(), jobRef("a")))
+		f(c.SetJobProgress(t.Context(), jobRef("a"), "lease", 1))
+		f(c.Extend(t.Context(), "lease", time.Minute))
+
+		for _, o := range []ConsumeOptions{{Queue: "q"}, {Queue: "q", Concurrency: 2}, {Queues: []string{"q", "r"}}} {
+			requests.Store(0)
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			assert.NilError(t, c.Consume(ctx, o, failUnknown))
+			cancel()
+			assert.Assert(t, requests.Load() < 20, "%d pops", requests.Load())
+		}
+		requests.Store(0)
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		assert.NilError(t, c.Respond(ctx, "q", nil))
+		cancel()
+		assert.Assert(t, requests.Load() < 20, "%d pops", requests.Load())
+	}
+}
+
 func TestTheResponseOfAProxyIsNeitherARefusalNorASuccess(t *testing.T) {
 	for _, status := range []int{200, 400, 401, 403, 404} {
-		for _, body := range []string{"", "<html>", `{"message":"no route"}`, `{"success":tr`} {
+		for _, body := range []string{"", "<html>", `{"message":"no route"}`, `{"success":tr`, gatewayError} {
 			c := answering(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) })
 			c.verbatim, c.attempts = false, 1
 			_, err := c.Commit(t.Context(), output())

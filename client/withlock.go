@@ -12,12 +12,13 @@ import (
 )
 
 // WithLock runs work while it holds a permit, which it renews and then releases. It does not wait: if no permit
-// is free, the error matches [ErrLockHeld]. The default of l.Owner is random.
+// is free, the error matches [ErrLockHeld]. l.Owner gets a random suffix of 27 bytes, so that two calls with the
+// same one exclude each other too.
 //
 // The Guard of the permit stays valid through the renewals. If the permit is lost or cannot be renewed in time, the
 // context of work ends with a cause that matches [ErrPermitLost], and so does the error of WithLock.
 func (c *Client) WithLock(ctx context.Context, l Lock, work func(context.Context, Permit) error) (err error) {
-	l.Owner = cmp.Or(l.Owner, rand.Text())
+	l.Owner = cmp.Or(l.Owner, "go") + ":" + rand.Text()
 	k := &keptPermit{client: c, ttl: time.Duration(ttlSeconds(l.TTL)) * time.Second}
 	k.expiry = time.Now().Add(k.ttl)
 	if k.permit, err = c.AcquireLock(ctx, l); err != nil {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 )
@@ -37,4 +38,14 @@ func TestALockThatCannotBeRenewedIsLost(t *testing.T) {
 		return nil
 	})
 	r.is(err, ErrPermitLost)
+}
+
+func TestTwoBlocksWithTheSameOwnerDoNotBothRun(t *testing.T) {
+	r := newRig(t)
+	lock := Lock{Name: "l", Owner: "host", TTL: time.Minute}
+	r.ok(r.direct.WithLock(t.Context(), lock, func(ctx context.Context, p Permit) error {
+		r.equal(strings.HasPrefix(p.Owner, "host"), true)
+		r.is(r.direct.WithLock(ctx, lock, func(context.Context, Permit) error { return nil }), ErrLockHeld)
+		return nil
+	}))
 }

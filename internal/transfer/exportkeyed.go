@@ -154,7 +154,7 @@ func (e *exporter) noteKeyed(queue string) {
 func (e *exporter) noteMetadata(queue string) {
 	for _, group := range e.groupNames {
 		positions, err := remote.Request(e.Remote, e.Positions, group)
-		if errors.Is(err, client.ErrNotFound) || remote.HasStatus(err, http.StatusMethodNotAllowed) {
+		if remote.HasStatus(err, http.StatusNotFound) || remote.HasStatus(err, http.StatusMethodNotAllowed) {
 			return
 		} else if err != nil {
 			e.Note("the metadata of positions is not exported, and it is not known whether group %q has any: %v", group, err)

@@ -65,8 +65,9 @@ func TestAHungHandlerGivesUpItsPlaceAndTooManyEndTheWorker(t *testing.T) {
 		jobs[0].finish(nil)
 		d.ends(jobs[0].ID, "completed", nil)
 
-		_, err := r.direct.Seek(r.Context(), client.Seek{Queue: queue, Group: group, ToEnd: true}) // ends the lease
-		assert.NilError(r, err)
+		jobs[1].finish(nil)
+		d.pushNamed("quick", 4)
+		r.next(4)
 		d.begin(command{Do: "ended"})
 		assert.Assert(r, cmp.Contains(receive(r, d.answers).Error, "handler"))
 	})
