@@ -4,9 +4,15 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
@@ -77,5 +83,30 @@ func TestTailStartsAtTheLastMessages(t *testing.T) {
 		if got := s.lines(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", fmt.Sprint(n), "q")); len(got) != want {
 			t.Errorf("-n %d: %v", n, got)
 		}
+	}
+}
+
+func TestTailGoesOnByTimeAfterARestore(t *testing.T) {
+	for _, fresh := range []int{0, 1, 3} { // none, fewer than and more than the restore has taken back
+		s, restored := newTestBroker(t), newTestBroker(t)
+		restored.do("push q -id kept 1 2")
+		s.do("push q -id old 1 2 3 4")
+		want := "old-3 old-4"
+		for i := range fresh {
+			restored.do(fmt.Sprintf("push q -id new-%d 0", i))
+			want += fmt.Sprint(" new-", i)
+		}
+		var current atomic.Value
+		current.Store(s.url)
+		proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(must(url.Parse(current.Load().(string))))
+		}})
+		t.Cleanup(proxy.Close)
+		out := &hookedWriter{after: func(string) { current.Store(restored.url) }}
+		var said bytes.Buffer
+		run(&command.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -n 2 -url "+proxy.URL+" q"))
+		got := regexp.MustCompile(`(kept|old|new)-\d`).FindAllString(out.text.String(), -1)
+		assert.Equal(t, strings.Join(got, " "), want)
+		s.contains(said.String(), "restored; going on at offset 2")
 	}
 }

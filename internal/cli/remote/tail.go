@@ -39,12 +39,14 @@ type tailer struct {
 // tailPosition is the read position in one partition.
 type tailPosition struct {
 	next int64     // the next offset to read
-	seen time.Time // when the message before next was stored; zero if it is not retained
+	seen time.Time // no message before next was stored later; zero until seek has set next
 }
 
 // tailWait is how long one request waits for new messages. It is also the longest
 // delay before a new partition is discovered.
 const tailWait = 2 * time.Second
+
+const offsetDiverged = "OFFSET_DIVERGED"
 
 // maxPositions is how many partitions one request may read.
 const maxPositions = 1024
@@ -151,8 +153,8 @@ func (t *tailer) discover(ctx context.Context, first bool) error {
 }
 
 // seek sets the positions of new partitions to their start or, with lastOnly, to their
-// last n messages. In that case it also reads the time of the preceding message, which
-// rewind needs.
+// last n messages. In that case it also reads the time of the preceding message, with which
+// the broker notices that the offsets were given out again.
 func (t *tailer) seek(ctx context.Context, names []string, lastOnly bool) error {
 	found, err := t.read(ctx, names, 1, 0)
 	if err != nil {
@@ -185,6 +187,11 @@ func (t *tailer) seek(ctx context.Context, names []string, lastOnly bool) error 
 		}
 		inside = left
 	}
+	for _, name := range names {
+		if at := t.positions[name]; at.seen.IsZero() {
+			at.seen = time.Unix(1, 0) // nothing lies before it, so any message that appears there is new
+		}
+	}
 	return nil
 }
 
@@ -200,7 +207,11 @@ func (p *tailPosition) advance(rec *client.Record) {
 func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait time.Duration) ([]client.Fetched, error) {
 	from := make([]client.Position, len(names))
 	for i, name := range names {
-		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: t.positions[name].next, MaxBytes: maxBytes}
+		at := t.positions[name]
+		from[i] = client.Position{Queue: t.queue, Partition: name, Offset: at.next, MaxBytes: maxBytes}
+		if !at.seen.IsZero() {
+			from[i].PreviousTime = at.seen.UTC().Format(time.RFC3339Nano)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout+wait)
 	defer cancel()
@@ -211,31 +222,31 @@ func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait 
 	return found, err
 }
 
-// rewind finds the partitions whose queue was deleted and recreated, and moves their
-// positions back. Offsets do not reveal this, because they start again at 0. But only
-// in a new partition can a message before the position be newer than the last one
-// seen. rewind runs after each read, so that results from a stale position are never
-// printed.
-func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string]bool, err error) {
-	moments := make([]client.Moment, len(names))
-	for i, name := range names {
-		after := time.UnixMicro(max(t.positions[name].seen.UnixMicro()+1, 0))
+// rewind moves the positions whose offsets were given out again to the first message that is newer than the last one
+// seen.
+func (t *tailer) rewind(ctx context.Context, diverged []string) error {
+	if len(diverged) == 0 {
+		return nil
+	}
+	moments := make([]client.Moment, len(diverged))
+	for i, name := range diverged {
+		after := t.positions[name].seen.Add(time.Microsecond)
 		moments[i] = client.Moment{Queue: t.queue, Partition: name, Time: after.UTC().Format(time.RFC3339Nano)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	found, err := t.FindOffsets(ctx, moments)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	rewound = map[string]bool{}
 	for i, f := range found {
-		if at := t.positions[names[i]]; f.Offset != nil && *f.Offset < at.next {
-			t.Note("partition %q was made anew; reading it from its start", names[i])
-			*at, rewound[names[i]] = tailPosition{next: *f.Offset}, true
+		if at := t.positions[diverged[i]]; f.Offset != nil && *f.Offset < at.next {
+			t.Note("partition %q was made anew or restored; going on at offset %d, its first new message",
+				diverged[i], *f.Offset)
+			at.next = *f.Offset
 		}
 	}
-	return rewound, nil
+	return nil
 }
 
 // round reads once from every partition and prints the messages. It returns the number
@@ -251,13 +262,10 @@ func (t *tailer) round(ctx context.Context) (n int, err error) {
 		if err != nil {
 			return n, err
 		}
-		rewound, err := t.rewind(ctx, names)
-		if err != nil {
-			return n, err
-		}
-		n += len(rewound)
+		var diverged []string
 		for i := range found {
-			if rewound[names[i]] {
+			if found[i].Error == offsetDiverged {
+				diverged = append(diverged, names[i])
 				continue
 			}
 			moved, enough := t.printFetched(t.positions[names[i]], &found[i])
@@ -266,6 +274,10 @@ func (t *tailer) round(ctx context.Context) (n int, err error) {
 				return -1, nil
 			}
 		}
+		if err := t.rewind(ctx, diverged); err != nil {
+			return n, err
+		}
+		n += len(diverged)
 		waited = wait > 0 && found[0].Error != unknownQueue // the broker does not wait for a queue to appear
 	}
 	if n == 0 && !waited {
@@ -310,15 +322,18 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 	case unknownQueue:
 		t.noteGone()
 		return 0, false
-	default: // retention has passed the position, or the partition is new and begins elsewhere (R94)
+	default: // retention has passed the position, or the partition begins elsewhere (R94) or has lost its end
 		if f.LogStartOffset > at.next {
 			t.Note("partition %q: offsets %d to %d were removed before they were read, or never used",
 				f.Partition, at.next, f.LogStartOffset-1)
 		}
-		if f.LogStartOffset != at.next {
-			n = 1
+		if f.HighWatermark < at.next {
+			t.Note("partition %q was made anew or restored; going on at offset %d, its end",
+				f.Partition, f.HighWatermark)
 		}
-		*at = tailPosition{next: f.LogStartOffset}
+		if next := min(max(at.next, f.LogStartOffset), f.HighWatermark); next != at.next {
+			n, at.next = 1, next
+		}
 		return n, false
 	}
 	for i := range f.Records {
