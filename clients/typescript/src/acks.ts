@@ -39,7 +39,7 @@ export class AckSender {
       const refusal = cause instanceof OutcomeUnknown ? cause.cause : cause;
       const canShrink = all.length > 1 || all[0]!.outcome.result !== undefined;
       if (canShrink && refusesContent(refusal)) return this.#isolate(all, refusal);
-      report(new QueendError(`${all.length} acks have failed, so their jobs may run again`, { cause }));
+      report(new QueendError(`acking has failed, so ${all.length} of the jobs may run again`, { cause }));
     }
     for (const { job } of all) job.lease.drop(job);
     return [];

@@ -8,6 +8,8 @@ export type Rule = readonly [wanted: string, test: (value: unknown) => boolean];
 /** Has a rule for every member of the options, so that the compiler notices a missing one. */
 export type Rules<Options> = Record<Options extends unknown ? keyof Options : never, Rule>;
 
+const WORD = /^[\w.-]{0,12}$/;
+
 const isText = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed();
 
 function isRecord(value: unknown): value is Record<string, unknown> {
@@ -33,7 +35,7 @@ export const ANY: Rule = ['anything', () => true];
 export const BOOLEAN: Rule = ['true or false', (value) => typeof value === 'boolean'];
 export const COUNT = between(0);
 export const POSITIVE = between(1);
-export const NUMBER: Rule = ['a finite number', (value) => Number.isFinite(value)];
+export const NUMBER: Rule = ['a finite number or a bigint', (n) => Number.isFinite(n) || typeof n === 'bigint'];
 export const TEXT: Rule = ['a well-formed string', isText];
 export const NAME: Rule = ['a well-formed string that is not empty', (value) => isText(value) && value !== ''];
 export const FUNCTION: Rule = ['a function', (value) => typeof value === 'function'];
@@ -43,9 +45,9 @@ export const HEADERS: Rule = ['an object of strings', (value) => isRecord(value)
 
 export function check(name: string, value: unknown, [wanted, test]: Rule): void {
   if (test(value)) return;
-  // A string or an object in the wrong place may be a secret or a payload, so an error shows only its type.
-  const isShown = value === null || value === '' || !['string', 'object'].includes(typeof value);
-  throw new TypeError(`${name} must be ${wanted}, but is ${isShown ? inspect(value) : `another ${typeof value}`}`);
+  // An object, or a string that is more than a short word, may be a secret or a payload in the wrong place.
+  const isShown = typeof value === 'string' ? WORD.test(value) : value === null || typeof value !== 'object';
+  throw new TypeError(`${name} must be ${wanted}${isShown ? `, but is ${inspect(value)}` : ''}`);
 }
 
 /** Refuses the members that have no rule or break theirs. One that is undefined counts as absent. */

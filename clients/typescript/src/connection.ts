@@ -32,7 +32,7 @@ const OPTIONS: Rules<ClientOptions> = {
   onWarning: FUNCTION,
 };
 
-export interface Request extends Exchange, Expected {
+export interface Request extends Expected {
   /** Each lane has its own connections, so that no number of calls or waits holds up an ack or a renewal. */
   lane?: 'call' | 'wait' | 'lease' | 'pop';
   /** A second copy would have a second effect, so the request is repeated only if it certainly had none. */

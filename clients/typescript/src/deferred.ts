@@ -27,6 +27,7 @@ async function resolve(value: unknown, begun: Map<object, unknown>): Promise<unk
   if (!isList && !isRecord) return value;
   const members = orElse(undefined, () => entriesOf(value));
   if (!members) return value; // encoding it fails too, which does not fail the job
+  const isLossy = value instanceof Map && !areNames(members.map(([key]) => key));
   const copy = (isList ? [] : {}) as Record<string, unknown>;
   begun.set(value, copy);
   const outcomes = await Promise.allSettled(members.map(([, member]) => resolve(member, begun)));
@@ -34,9 +35,15 @@ async function resolve(value: unknown, begun: Map<object, unknown>): Promise<unk
     if (outcome.status === 'rejected') throw outcome.reason;
     const isCall = isList || value instanceof Map; // a record may have callbacks
     if (isCall && typeof outcome.value === 'function') throw new TypeError(NOT_CALLED);
+    if (isLossy) return;
     Object.defineProperty(copy, String(members[i]![0]), { value: outcome.value, enumerable: true }); // even __proto__
   });
-  return copy;
+  return isLossy ? value : copy; // a Map cannot be encoded, so such a result is left out
+}
+
+/** The keys of a Map lose nothing as the names of an object's members. */
+function areNames(keys: unknown[]): boolean {
+  return keys.every((key) => Object(key) !== key) && new Set(keys.map(String)).size === keys.length;
 }
 
 function hasMethods(value: object, ...names: string[]): boolean {

@@ -71,7 +71,7 @@ export class JobHandle<Result = unknown> {
     const { group, partition } = this.#name;
     const body = JSON.stringify({ group, partition });
     const path = `${jobPath(this.#name)}/${action}`;
-    return this.#place.connection.send({ path, body, has: 'id', signal, once: action === 'retry' });
+    return this.#place.connection.send({ path, body, has: 'state', signal, once: action === 'retry' });
   }
 }
 

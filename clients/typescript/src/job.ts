@@ -4,13 +4,15 @@ import { type Outcome, OutcomeUnknown, Refused, ResultLeftOut, RolledBack, Stopp
 import { JobHandle, type Place } from './handle.js';
 import { NAME_HEADER } from './headers.js';
 import type { Lease } from './lease.js';
+import { ignoreUnhandledStops } from './rejections.js';
 import { jobPath } from './results.js';
+import type { Ending } from './run.js';
 import { Draft, type Transaction } from './transaction.js';
 import type { Ack, Delivered } from './wire.js';
 
 /** One delivery of a message to a handler. */
 export interface Job<Data = unknown, Result = unknown> {
-  /** The id that its push has given it. A replayed dead letter has a new one. */
+  /** The id that its push has given it. It stays the same when a failed job is retried. */
   readonly id: string;
   /** That of a named job. */
   readonly name: string | undefined;
@@ -44,8 +46,10 @@ export interface Step<Result = unknown> extends Transaction {
 export interface Owner {
   place: Place;
   report: (error: unknown, job?: Delivery) => void;
-  /** The job has timed out or lost its lease, so its handler is not awaited much longer. */
+  /** The job has timed out, so its handler is not awaited much longer. */
   onOverdue: (job: Delivery) => void;
+  /** Its lease has ended, and so no longer times its handler. */
+  onLost: (job: Delivery) => void;
 }
 
 /** @internal A Job with what its worker and its lease need to know. */
@@ -71,7 +75,7 @@ export class Delivery implements Job {
   }
 
   get id(): string {
-    return this.message.transactionId;
+    return this.message.originalTransactionId ?? this.message.transactionId;
   }
 
   get name(): string | undefined {
@@ -93,9 +97,10 @@ export class Delivery implements Job {
   }
 
   stop(reason: Stopped): void {
+    ignoreUnhandledStops();
     this.stopped ??= reason;
     this.#controller?.abort(this.stopped);
-    if (reason.reason === 'timeout' || reason.reason === 'lost') this.#owner.onOverdue(this);
+    if (reason.reason === 'timeout') this.#owner.onOverdue(this);
   }
 
   ack(outcome: Outcome): Ack {
@@ -140,7 +145,7 @@ export class Delivery implements Job {
     const { connection, queue } = this.#owner.place;
     const { body } = this.#unsent!;
     this.#unsent = undefined;
-    const path = `${jobPath({ queue, id: this.id })}/progress`;
+    const path = `${jobPath({ queue, id: this.message.transactionId })}/progress`;
     const request = { path, body, has: 'cancelled', signal: this.signal };
     try {
       const { cancelled } = await connection.send<{ cancelled: boolean }>(request);
@@ -201,18 +206,23 @@ export class Delivery implements Job {
 
   async #readsCompleted(): Promise<boolean> {
     const { place } = this.#owner;
-    const handle = new JobHandle({ ...place, group: place.group ?? '__QUEUE_MODE__' }, this.id, this.message.partition);
+    const { transactionId, partition } = this.message;
+    const handle = new JobHandle({ ...place, group: place.group ?? '__QUEUE_MODE__' }, transactionId, partition);
     const status = await handle.status().catch(() => undefined);
     return status?.state === 'completed' && (status.attempts ?? this.attempt) === this.attempt;
   }
 
-  /** Waits for the calls of a handler that has ended. Returns the failure of a step that it has not dealt with. */
-  async settle(): Promise<{ error: unknown } | undefined> {
+  /** Waits for the open calls of a handler. Completing the job would lose a step that it has not seen fail. */
+  async settle(ending: Ending): Promise<Ending> {
     const seen = this.step?.call.isCaught ? this.step.failure : undefined;
     for (let awaited; awaited !== this.calls;) await (awaited = this.calls);
     const failure = this.step?.failure;
-    const isRefusal = !(failure?.error instanceof OutcomeUnknown || failure?.error instanceof Unavailable);
-    return failure === seen && isRefusal ? undefined : failure;
+    if (!failure || 'error' in ending) return ending;
+    const isRefusal = !(failure.error instanceof OutcomeUnknown || failure.error instanceof Unavailable);
+    if (failure !== seen || !isRefusal) return failure;
+    // A Promise.race that has ended swallows the error, and cannot be told from an await.
+    this.#owner.report(failure.error, this);
+    return ending;
   }
 }
 

@@ -1,6 +1,6 @@
-// JSON in which no value changes on its way. The built-in functions do the work, and only a text that looks as if they
-// might have changed something takes a second pass. That pass finds the digits of a number itself, because JSON.parse
-// shows them to a reviver only from Node.js 21 on.
+// JSON in which no value changes on its way. The built-in functions do the work, and only what they might have
+// changed takes a second pass. That pass finds the digits of a number itself, because JSON.parse shows them to a
+// reviver only from Node.js 21 on.
 
 import { randomUUID } from 'node:crypto';
 
@@ -21,12 +21,9 @@ export class InexactNumber {
   }
 }
 
-// A number keeps up to 15 digits exactly, unless its exponent is extreme. A response is never a bare number.
-const MAY_ROUND = /[:,[][ \t\r\n]*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
-const TOKENS = /\\.|"|-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d{3,})/g;
-
-/** What JSON.stringify makes of NaN, of an integer that may be rounded, and of a Map or the like. */
-const MAY_BE_CHANGED = /null|\d{16}|\{\}/;
+// Up to 15 digits without an exponent always fit into a number. A response is never a bare number.
+const MAY_ROUND = /[:,[][ \t\r\n]*-?\d(?:[\d.]{15}|[\d.]*[eE])/;
+const TOKENS = /\\.|"|-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d+)/g;
 
 /** Begins a string that stands for a number. No payload can guess it. */
 const MARK = randomUUID();
@@ -57,19 +54,47 @@ export function exact<T>(value: T): T {
 export function stringify(value: unknown): string | undefined {
   try {
     const text = JSON.stringify(value) as string | undefined;
-    if (text === undefined || !MAY_BE_CHANGED.test(text)) return text;
+    if (text === undefined || isPlain(value)) return text;
   } catch {
     // Unless a bigint was the cause, the second pass throws the same error.
   }
   return JSON.stringify(value, replace).replace(MARKED, '$1');
 }
 
+/** JSON.stringify certainly keeps this value as it is. */
+function isPlain(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (typeof value !== 'object' || value === null) return typeof value !== 'function'; // which may be a toJSON
+  if (Array.isArray(value)) return value.every(isPlain);
+  if (value instanceof Date) return !Number.isNaN(value.getTime());
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const key in value) if (!isPlain((value as Record<string, unknown>)[key])) return false;
+  return true;
+}
+
+/** It may have been rounded, and JSON.stringify would write it as an exact integer. From 1e21 on it has an exponent. */
+const isUnsafe = (number: number) => Math.abs(number) > Number.MAX_SAFE_INTEGER && Math.abs(number) < 1e21;
+
 const isInteger = (literal: string) => !/[.eE]/.test(literal);
 
 function fits(literal: string): boolean {
   const number = Number(literal);
-  if (isInteger(literal)) return Number.isSafeInteger(number);
-  return Number.isFinite(number) && significantDigits(literal) === significantDigits(String(number));
+  if (isInteger(literal) || isUnsafe(number)) return Number.isSafeInteger(number);
+  if (!Number.isFinite(number)) return false;
+  // Most languages print a double with the fewest digits that identify it, and C programs with 17.
+  const digits = significantDigits(literal);
+  return digits === significantDigits(String(number)) || digits === significantDigits(number.toPrecision(17));
+}
+
+/** Reads an integer that does not fit. That includes 1e18, which could not be sent again as a number. */
+function bigintOf(literal: string): bigint | undefined {
+  if (isInteger(literal)) return BigInt(literal);
+  if (!isUnsafe(Number(literal))) return undefined;
+  const [, whole, fraction, exponent = 0] = /^(-?\d+)\.?(\d*)(?:[eE](.+))?$/.exec(literal)!;
+  const digits = BigInt(whole! + fraction!);
+  const shift = BigInt(Number(exponent) - fraction!.length);
+  if (shift >= 0) return digits * 10n ** shift;
+  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : undefined;
 }
 
 function significantDigits(literal: string): string | undefined {
@@ -79,7 +104,8 @@ function significantDigits(literal: string): string | undefined {
 function revive(this: object, _: string, value: unknown): unknown {
   if (typeof value === 'string' && value.startsWith(MARK)) {
     const literal = value.slice(MARK.length);
-    if (isInteger(literal)) return BigInt(literal);
+    const integer = bigintOf(literal);
+    if (integer !== undefined) return integer;
     const number = new InexactNumber(literal);
     inexact.set(number, number);
     value = number;
@@ -100,12 +126,11 @@ function replace(this: Record<string, unknown>, key: string, value: unknown): un
 function lossOf(value: unknown, original: unknown): string | undefined {
   if (typeof value === 'number') {
     if (!Number.isFinite(value)) return `it is ${value}`;
-    const isUnsafe = Math.abs(value) > Number.MAX_SAFE_INTEGER && isInteger(String(value));
-    return isUnsafe ? `${value} is not a safe integer; use a bigint or a string` : undefined;
+    return isUnsafe(value) ? `${value} is not a safe integer; use a bigint or a string` : undefined;
   }
   if (value === null) return original instanceof Date ? 'it is an invalid date' : undefined;
   if (typeof value !== 'object') return undefined;
   const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   const isOpaque = type !== 'Object' && type !== 'Array' && Object.keys(value).length === 0;
-  return isOpaque ? `the content of this ${type} would be lost` : undefined;
+  return isOpaque || type === 'Error' ? `the content of this ${type} would be lost` : undefined;
 }

@@ -3,7 +3,7 @@ import {
 } from './check.js';
 import type { Connection } from './connection.js';
 import { exact } from './json.js';
-import type { Expiry, KeyOperation, KeyResult } from './wire.js';
+import type { Bounds, Expiry, KeyOperation, KeyResult } from './wire.js';
 
 const EXPIRY = { ttlSeconds: POSITIVE, forever: BOOLEAN };
 const PUT = { ...EXPIRY, expect: COUNT };
@@ -58,14 +58,17 @@ export class Keys<Value = unknown> {
   }
 
   /** Adds to a number, and returns the sum. If that would leave the bounds, it returns undefined instead. */
-  async increment(key: string, delta: number, options: Expiry & { min?: number; max?: number }) {
+  increment(key: string, delta: number, options: Expiry & Bounds): Promise<number | undefined>;
+  increment(key: string, delta: bigint, options: Expiry & Bounds): Promise<bigint | undefined>;
+  async increment(key: string, delta: number | bigint, options: Expiry & Bounds) {
     checkCount(arguments.length, 3);
     check('delta', delta, NUMBER);
     checkOptions(options, INCREMENT);
     const { applied, value } = await this.#apply({ ...options, op: 'incr', ns: this.namespace, key, delta });
     if (!applied) return undefined;
-    if (typeof value === 'number') return value;
-    throw new RangeError(`the key is incremented, but its sum ${String(value)} does not fit into a number`);
+    const sum = typeof delta === 'bigint' && Number.isSafeInteger(value) ? BigInt(value as number) : value;
+    if (typeof sum === typeof delta) return sum as typeof delta;
+    throw new RangeError(`the key is incremented, but its sum ${String(sum)} does not fit into a ${typeof delta}`);
   }
 
   async #apply(operation: KeyOperation | { op: 'get'; ns: string; key: string }): Promise<KeyResult> {

@@ -30,6 +30,8 @@ export class Lease {
 
   /** From when a loss may be due to maxRunSeconds. */
   readonly limit: number;
+  /** When maxRunSeconds has certainly passed. */
+  readonly end: number;
 
   readonly #held: Set<Delivery>;
   readonly #renewal: NodeJS.Timeout;
@@ -45,7 +47,8 @@ export class Lease {
     Lease.#all.add(this);
     this.#confirmed = terms.sent;
     // The broker counts from the claim, which was a little earlier than its response.
-    this.limit = performance.now() + maxRunMs - Math.min(maxRunMs / 4, 1000);
+    this.end = performance.now() + maxRunMs;
+    this.limit = this.end - Math.min(maxRunMs / 4, 1000);
     this.#renewal = setTimeout(() => void this.#renew(), Math.min((seconds * 1000) / 3, MAX_INTERVAL_MS));
     if (maxRunMs <= MAX_TIMER_MS) this.#timeout = setTimeout(() => this.#lose([...this.#held]), maxRunMs).unref();
   }
@@ -129,10 +132,12 @@ export class Lease {
     for (const job of jobs.filter((one) => this.#held.has(one))) {
       this.drop(job);
       job.isLost = true;
-      if (job.isEnding) continue;
-      const reason = new Stopped(performance.now() >= this.limit ? 'timeout' : 'lost', cause ? { cause } : {});
-      job.stop(reason);
-      this.terms.owner.report(reason, job);
+      if (!job.isEnding) {
+        const reason = new Stopped(performance.now() >= this.limit ? 'timeout' : 'lost', cause ? { cause } : {});
+        job.stop(reason);
+        this.terms.owner.report(reason, job);
+      }
+      this.terms.owner.onLost(job);
     }
   }
 }

@@ -2,11 +2,13 @@ import { check, checkCount, checkOptions, NAME, type Rule, type Rules } from './
 import { query } from './connection.js';
 import type { Place } from './handle.js';
 import { NAME_HEADER } from './headers.js';
+import { optionsOf } from './options.js';
 import type { DeadLetterRow } from './wire.js';
 
 /** Selects the dead letters that match all of its members. */
 export interface DeadLetterFilter {
   partition?: string;
+  /** It is case-sensitive. */
   errorContains?: string;
   /** The earliest time of the failure. */
   from?: Date;
@@ -15,6 +17,8 @@ export interface DeadLetterFilter {
 
 /** A job that has failed for good. */
 export interface DeadJob<Data = unknown> extends DeadLetterRow<Data> {
+  /** The id of its job, which stays the same over retries. */
+  jobId: string;
   /** That of a named job. */
   name?: string;
 }
@@ -41,6 +45,7 @@ export class DeadLetters<Data = unknown> {
     for (let offset = 0, total = 0; ;) {
       const path = `/dlq?${query({ ...selection, offset, limit: PAGE })}`;
       const page = await this.#place.connection.send<Page<Data>>({ path, has: 'totalCount' });
+      if (page.totalCount === 0) await optionsOf(this.#place); // a mistyped queue must not look healthy
       const removed = total - page.totalCount;
       total = page.totalCount;
       if (removed > 0 && offset > 0) { // the rest may have moved up by as many
@@ -49,7 +54,8 @@ export class DeadLetters<Data = unknown> {
       }
       for (const letter of page.messages.filter(({ id }) => !seen.has(id))) {
         seen.add(letter.id);
-        yield { ...letter, name: letter.headers?.[NAME_HEADER] };
+        const jobId = letter.originalTransactionId ?? letter.transactionId;
+        yield { ...letter, jobId, name: letter.headers?.[NAME_HEADER] };
       }
       offset += page.messages.length;
       if (offset >= total || page.messages.length === 0) return;

@@ -13,6 +13,8 @@ export interface Exchange {
   signal?: AbortSignal;
 }
 
+export const verbOf = ({ method, body }: Exchange) => method ?? (body === undefined ? 'GET' : 'POST');
+
 /** An attempt that has not succeeded. */
 export interface Failure {
   cause: Error;
@@ -53,11 +55,11 @@ export class Member {
     this.#api = `${pathname.replace(/\/+$/, '')}/api/v1`;
   }
 
-  prepare({ path, body, method }: Exchange, token: string | undefined): PlainRequest {
+  prepare(exchange: Exchange, token: string | undefined): PlainRequest {
+    const { path, body } = exchange;
     // The audit trail is for what operators do, and would soon be full of an application's cancels.
     const headers = { 'x-queen-audit': 'false', ...token && { authorization: `Bearer ${token}` } };
-    const verb = method ?? (body === undefined ? 'GET' : 'POST');
-    const options = { ...this.#options, path: this.#api + path, method: verb, headers };
+    const options = { ...this.#options, path: this.#api + path, method: verbOf(exchange), headers };
     return { protocol: this.#protocol === https ? 'node:https' : 'node:http', options, body };
   }
 

@@ -1,51 +1,13 @@
-import { BOOLEAN, check, checkCount, checkOptions, COUNT, NAME, oneOf, type Rules, TEXT } from './check.js';
+import { check, checkCount, checkOptions, NAME, oneOf } from './check.js';
 import { query } from './connection.js';
 import { Refused } from './errors.js';
 import type { Place } from './handle.js';
 import { DeadLetters } from './letters.js';
 import { type Handler, type NamedHandler, NamedJob, router } from './named.js';
+import { optionsOf, QUEUE_OPTIONS } from './options.js';
 import { Producer } from './producer.js';
 import { JOB_STATES, type JobState, type JobStatus, type QueueOptions } from './wire.js';
 import { Worker, type WorkerOptions } from './worker.js';
-
-const OPTIONS: Rules<QueueOptions & { jobs?: boolean }> = {
-  jobs: BOOLEAN,
-  ackMode: oneOf('cumulative', 'individual'),
-  completedRetentionSeconds: COUNT,
-  deadLetterQueue: BOOLEAN,
-  deadLetterRetentionSeconds: COUNT,
-  dedupWindowSeconds: COUNT,
-  delayedProcessing: COUNT,
-  delivery: oneOf('ordered', 'parallel'),
-  dlqAfterMaxRetries: BOOLEAN,
-  encryptionEnabled: BOOLEAN,
-  leaseTime: COUNT,
-  maxBytes: COUNT,
-  maxDeliveries: COUNT,
-  maxMessages: COUNT,
-  maxRunSeconds: COUNT,
-  maxWaitTimeSeconds: COUNT,
-  minPopWaitTime: COUNT,
-  namespace: TEXT,
-  offloadAfterSeconds: COUNT,
-  onExpiry: oneOf('drop', 'deadLetter'),
-  overflow: oneOf('reject', 'dropOldest'),
-  partitionIdleSeconds: COUNT,
-  priorities: BOOLEAN,
-  priority: ['a whole number', Number.isSafeInteger],
-  redeliveryDelayMaxMs: COUNT,
-  redeliveryDelayMs: COUNT,
-  redeliveryJitterPercent: COUNT,
-  requireLease: BOOLEAN,
-  resultRetentionSeconds: COUNT,
-  retentionEnabled: BOOLEAN,
-  retentionSeconds: COUNT,
-  retryLimit: COUNT,
-  retryScope: oneOf('partition', 'message'),
-  spreadPartitions: COUNT,
-  task: TEXT,
-  windowBuffer: COUNT,
-};
 
 /** A queue whose jobs without a name have payloads of the type Data and results of the type Result. */
 export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Result> {
@@ -70,7 +32,7 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
    */
   async declare(all: QueueOptions & { jobs?: boolean } = {}): Promise<void> {
     checkCount(arguments.length, 1);
-    checkOptions(all, OPTIONS);
+    checkOptions(all, QUEUE_OPTIONS);
     const { connection, queue } = this.#place;
     const { jobs = this.#place.preset === 'jobs', ...options } = all;
     const preset = jobs && !(await this.#isParallel()) ? 'jobs' : undefined;
@@ -114,10 +76,8 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
   }
 
   async #isParallel(): Promise<boolean> {
-    const path = `/resources/queues/${encodeURIComponent(this.name)}?limit=1`;
     try {
-      const { options } = await this.#place.connection.send<{ options: QueueOptions }>({ path, has: 'options' });
-      return options.delivery === 'parallel';
+      return (await optionsOf(this.#place)).delivery === 'parallel';
     } catch (error) {
       if (error instanceof Refused && error.status === 404) return false;
       throw error;

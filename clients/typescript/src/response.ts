@@ -1,7 +1,7 @@
 // Tells the broker's responses from those of a proxy, which say nothing about what the broker would do.
 
 import { Refused } from './errors.js';
-import type { Failure, Response } from './member.js';
+import { type Exchange, type Failure, type Response, verbOf } from './member.js';
 
 /** The codes of a 503 that has changed nothing. */
 const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full', 'undecryptable']);
@@ -11,12 +11,11 @@ const SMALL_BODY = 8192;
 
 export const isFault = (status: number) => status >= 500 && status !== 507;
 
-export interface Expected {
+export interface Expected extends Exchange {
   /** A member or an index that the broker's response has. */
   has: string | number;
   /** The broker may respond with 204 instead. */
   mayBeEmpty?: boolean;
-  body?: string;
 }
 
 /** Returns the decoded body of a success, which is undefined for 204. */
@@ -27,7 +26,7 @@ export function read(response: Response, expected: Expected, parse: Parse): { va
   if (status < 300 && expected.has in value) return { value };
 
   const retryAfterMs = Number(headers['retry-after']) * 1000 || 0;
-  const refusal = refusalOf(response, value);
+  const refusal = refusalOf(response, value, expected);
   if (refusal) return { cause: refusal, mayHaveEffect: isFault(status) && !HARMLESS.has(refusal.code), retryAfterMs };
 
   const excerpt = text.slice(0, 200).replace(/\s+/g, ' ');
@@ -48,10 +47,22 @@ function decode(text: string, parse: Parse): object {
   }
 }
 
-/** Reads both shapes of the broker's errors. Gateways send an `error` too, but without a code or a request id. */
-function refusalOf({ status, headers }: Response, body: object): Refused | undefined {
-  const { error, reason, code = reason, detail } = body as Record<string, string | undefined>;
-  const isOwn = typeof code === 'string' || 'x-request-id' in headers;
-  if (status < 400 || typeof error !== 'string' || !isOwn) return undefined;
-  return new Refused(`the broker responded with ${status}: ${detail ?? error}`, status, code);
+/** The members of both shapes of the broker's errors. */
+interface ErrorBody {
+  error?: string;
+  detail?: string;
+  code?: string;
+  reason?: string;
+  requiredRoles?: string[];
+}
+
+/** Only the header tells the broker's errors from a gateway's, whose body may have any shape. */
+function refusalOf({ status, headers }: Response, body: ErrorBody, request: Exchange): Refused | undefined {
+  const mark = headers['x-queen-code'] as string | undefined;
+  if (status < 400 || mark === undefined) return undefined;
+  const { reason = mark, code = reason, error = code, detail = error, requiredRoles } = body;
+  const call = `${verbOf(request)} /api/v1${request.path.split('?', 1)[0]}`;
+  const need = requiredRoles ? `needs one of the roles ${requiredRoles.join(', ')}` : 'is not allowed';
+  const explanation = status === 403 ? `${detail}; ${call} ${need}` : detail;
+  return new Refused(`the broker responded with ${status}: ${explanation}`, status, code);
 }

@@ -23,12 +23,6 @@ export function run(job: Delivery, { handle }: Route): Promise<Ending> {
   });
 }
 
-/** Waits for the calls that a handler has left open. Completing its job would lose a step that it has not seen fail. */
-export async function settle(job: Delivery, ending: Ending): Promise<Ending> {
-  const failure = await job.settle();
-  return failure && 'result' in ending ? failure : ending;
-}
-
 /** Returns the outcome of a job whose handler or step has thrown, and reports the error unless it is expected. */
 export function outcomeOfFailure(job: Delivery, thrown: unknown, { retries }: Route, owner: Owner): Outcome {
   const { stopped } = job;

@@ -58,10 +58,11 @@ interface Drained {
 }
 
 async function drain(connection: Connection, all: (Worker | { timeoutMs?: number })[]): Promise<void> {
-  const workers = all.filter((one) => 'done' in one);
-  const options = all.find((one) => !('done' in one)) ?? {};
+  const hasOptions = all.at(-1)?.constructor?.name === 'Object';
+  const [workers, options] = (hasOptions ? [all.slice(0, -1), all.at(-1)] : [all, {}]) as [Worker[], object];
+  const areWorkers = workers.length > 0 && workers.every((one) => 'done' in Object(one));
+  if (!areWorkers) throw new TypeError('drain takes the workers that work returns, and then its options');
   checkOptions(options, { timeoutMs: milliseconds() });
-  if (workers.length === 0) throw new TypeError('drain needs a worker');
   const { timeoutMs = 10_000 } = options as { timeoutMs?: number };
   const queues = workers.map(({ place: { queue, group } }) => ({ queue, group }));
   const failures = workers.map(({ done }) => done.then(() => new Promise<never>(() => {})));

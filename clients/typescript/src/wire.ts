@@ -23,6 +23,8 @@ export interface PushResult {
 export interface Delivered {
   id: string;
   transactionId: string;
+  /** That of its first push, if it is a replayed dead letter. */
+  originalTransactionId?: string;
   data: unknown;
   headers?: Record<string, string>;
   partition: string;
@@ -94,8 +96,8 @@ export interface JobStatus<Result = unknown> {
 export interface DeadLetterRow<Data = unknown> {
   /** That of the dead letter. */
   id: string;
-  /** The id of its job. */
   transactionId: string;
+  originalTransactionId?: string;
   partition: string;
   consumerGroup: string;
   data: Data;
@@ -108,11 +110,16 @@ export interface DeadLetterRow<Data = unknown> {
 /** Every write of a key says how long the key lives. */
 export type Expiry = { ttlSeconds: number } | { forever: true };
 
+export interface Bounds<Amount = number | bigint> {
+  min?: Amount;
+  max?: Amount;
+}
+
 /** An operation on a key. If one with `required` is not applied, its whole step is rolled back. */
-export type KeyOperation = { ns: string; key: string; required?: boolean } & (
+export type KeyOperation<Amount = number | bigint> = { ns: string; key: string; required?: boolean } & (
   | ({ op: 'put'; value: unknown; expect?: number } & Expiry)
   | ({ op: 'putIfAbsent'; value: unknown } & Expiry)
-  | ({ op: 'incr'; delta: number; min?: number; max?: number } & Expiry)
+  | ({ op: 'incr'; delta: Amount } & Bounds<Amount> & Expiry)
   | { op: 'delete'; expect?: number }
   | { op: 'check'; expect: number }
 );

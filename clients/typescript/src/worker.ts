@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { hostname } from 'node:os';
+import { constants, hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AckSender, type Finished } from './acks.js';
 import {
@@ -12,7 +12,7 @@ import { inTraceContext } from './headers.js';
 import { Delivery, type Job, type Owner } from './job.js';
 import { Lease } from './lease.js';
 import type { Route } from './named.js';
-import { type Ending, outcomeOfFailure, run, settle } from './run.js';
+import { type Ending, outcomeOfFailure, run } from './run.js';
 import { MAX_TIMER_MS, onAbort, pause } from './time.js';
 import type { Popped } from './wire.js';
 
@@ -38,16 +38,21 @@ const OPTIONS: Rules<WorkerOptions> = {
 const MAX_POP = 64; // the broker's limit of partitions in one pop
 const EMPTY_POP_MS = 100; // the least time between pops that bring nothing
 const BLOCKED_MS = 100; // after handlers have blocked this long, the acks and renewals go before the next one
-const OVERDUE_MS = 2000; // a handler that is timed out, or has lost its lease, keeps its place this long
+const OVERDUE_MS = 2000; // a handler that is timed out keeps its place this long
 const FAILURE_MS = 100; // a failure waits this long, because a signal may reach a child process before this one
 const POP_GRACE_MS = 250; // a shutdown waits this long for a response that may be on its way
-const LAST_CHANCE_MS = 1000; // and after its grace this long for handlers and acks
+const HAND_BACK_MS = 750; // and after its grace this long for handlers
+const LAST_CHANCE_MS = 1000; // and this long for acks
 const FULL_DISK_MS = 1000; // between the attempts to store a result
 
 /** A job whose handler has a place. */
 interface Running {
   route: Route;
+  /** For the timeout of its name. */
   timeout?: NodeJS.Timeout;
+  /** For maxRunSeconds, once its lease has ended. */
+  maxRun?: NodeJS.Timeout;
+  /** For OVERDUE_MS, once it has timed out. */
   overdue?: NodeJS.Timeout;
   /** It was given up without an ack, because its lease is lost. */
   isLeft?: boolean;
@@ -57,12 +62,13 @@ interface Running {
  * Passes the jobs of a queue to their handlers, at least once each, and those of a partition in order.
  *
  * It has `concurrency` places, and pops only for those that are free. A job has a place from its pop until its ack is
- * sent, or until its handler is given up. JavaScript cannot end such a handler, so the worker counts them.
+ * sent, or until its handler is given up after a timeout. JavaScript cannot end such a handler, so the worker counts
+ * them. One that has only lost its lease keeps its place, because an outage does that to healthy handlers too.
  */
 export class Worker {
   /**
    * Resolves when the worker has stopped. It rejects if the worker has stopped by itself: because the broker has
-   * refused a pop, or because `concurrency` handlers that were given up are still running.
+   * refused a pop, or because `concurrency` handlers that have timed out are still running.
    */
   readonly done: Promise<void>;
 
@@ -100,7 +106,8 @@ export class Worker {
     this.place = place;
     this.#route = route;
     this.#settings = { concurrency, leaseSeconds, name, results };
-    this.#owner = { place, report: (error, job) => notify(onError, error, job), onOverdue: this.#giveUpSoon };
+    const report: Owner['report'] = (error, job) => notify(onError, error, job);
+    this.#owner = { place, report, onOverdue: this.#giveUpSoon, onLost: this.#watchMaxRun };
     const abandoned = this.#abandon.signal;
     this.#acks = new AckSender(this.#owner, abandoned);
     // The worker's requests do not belong to the trace of the request that happens to start it.
@@ -110,16 +117,20 @@ export class Worker {
 
   /**
    * Starts no more jobs, and resolves when the running ones are acked, so a handler must not await it. After graceMs,
-   * their signals abort. A second later the worker leaves the remaining jobs to the end of their leases.
+   * their signals abort. Within a second the worker hands back the remaining jobs, although their handlers go on.
+   *
+   * It may be the listener of a signal, whose name it then gets.
    */
-  async stop(options: { graceMs?: number } = {}): Promise<void> {
+  async stop(options: { graceMs?: number } | `SIG${string}` = {}): Promise<void> {
+    if (typeof options === 'string' && options in constants.signals) return this.stop();
     checkCount(arguments.length, 1);
     checkOptions(options, { graceMs: milliseconds() });
-    const { graceMs = Infinity } = options;
+    const { graceMs = Infinity } = options as { graceMs?: number };
     this.#beginStop();
     if (graceMs + LAST_CHANCE_MS > MAX_TIMER_MS) return this.done;
     const timers = [
       setTimeout(() => this.#running.forEach((_, job) => job.stop(new Stopped('shutdown'))), graceMs),
+      setTimeout(() => this.#running.forEach((_, job) => this.#leaveBehind(job)), graceMs + HAND_BACK_MS),
       setTimeout(() => this.#abandon.abort(), graceMs + LAST_CHANCE_MS),
     ];
     await this.done.finally(() => timers.forEach(clearTimeout));
@@ -231,8 +242,14 @@ export class Worker {
 
   #handBack(job: Delivery): void {
     job.isEnding = true;
-    if (job.isLost) this.#free(1);
+    if (job.isLost || job.isCompleted) this.#forget(job);
     else this.#ackSoon({ job, outcome: { status: 'retry', delayMs: 0 } });
+  }
+
+  /** Frees the place of a job that needs no ack. */
+  #forget(job: Delivery): void {
+    job.lease.drop(job);
+    this.#free(1);
   }
 
   async #work(job: Delivery): Promise<void> {
@@ -241,18 +258,38 @@ export class Worker {
     if (route.timeoutMs) running.timeout = setTimeout(() => this.#timeOut(job), route.timeoutMs);
     this.#running.set(job, running);
     const ending = await run(job, route);
-    clearTimeout(running.timeout);
-    clearTimeout(running.overdue);
-    if (!this.#running.delete(job)) {
+    if (!this.#unwatch(job)) {
       this.#givenUp--;
       if (!running.isLeft) return;
       this.#taken++; // the broker may yet accept its ack
     }
     Lease.rescue(this.#owner.report);
-    this.#end(job, job.calls ? await settle(job, ending) : ending, route);
+    this.#end(job, job.calls ? await job.settle(ending) : ending, route);
   }
 
+  /** Returns whether the worker was still waiting for the handler. */
+  #unwatch(job: Delivery): boolean {
+    const running = this.#running.get(job);
+    clearTimeout(running?.timeout);
+    clearTimeout(running?.maxRun);
+    clearTimeout(running?.overdue);
+    return this.#running.delete(job);
+  }
+
+  #leaveBehind(job: Delivery): void {
+    this.#unwatch(job);
+    this.#givenUp++;
+    this.#handBack(job);
+  }
+
+  readonly #watchMaxRun = (job: Delivery) => {
+    const running = this.#running.get(job);
+    const left = Math.max(job.lease.end - performance.now(), 0);
+    if (running && left <= MAX_TIMER_MS) running.maxRun = setTimeout(() => this.#timeOut(job), left);
+  };
+
   #timeOut(job: Delivery): void {
+    if (this.#running.get(job)?.overdue) return;
     const reason = new Stopped('timeout');
     job.stop(reason);
     this.#owner.report(reason, job);
@@ -264,18 +301,17 @@ export class Worker {
   };
 
   async #giveUp(job: Delivery, running: Running): Promise<void> {
-    clearTimeout(running.timeout);
-    this.#running.delete(job);
+    this.#unwatch(job);
     if (++this.#givenUp >= this.#settings.concurrency && !this.#isStopping) {
       this.#fault = new QueendError(
         `the worker of ${this.place.queue} has stopped, because ${this.#givenUp} handlers are still running after a `
-        + 'timeout or a lost lease; a handler must end when its job.signal aborts',
+        + 'timeout; a handler must end when its job.signal aborts',
       );
       this.#beginStop();
     }
     running.isLeft = job.isLost;
     if (running.isLeft) return this.#free(1);
-    this.#end(job, await settle(job, { error: job.stopped }), running.route);
+    this.#end(job, await job.settle({ error: job.stopped }), running.route);
   }
 
   #end(job: Delivery, ending: Ending, route: Route): void {
@@ -283,10 +319,7 @@ export class Worker {
     const outcome = 'error' in ending
       ? outcomeOfFailure(job, ending.error, route, this.#owner)
       : { status: 'completed' as const, result: this.#settings.results ? ending.result : undefined };
-    if (job.isCompleted) {
-      job.lease.drop(job);
-      return this.#free(1);
-    }
+    if (job.isCompleted) return this.#forget(job);
     const mayBeShutdown = outcome.status === 'failed' && !job.stopped;
     if (mayBeShutdown) void this.#failUnlessStopping({ job, outcome });
     else this.#ackSoon({ job, outcome });

@@ -6,18 +6,19 @@ import { start } from './rig.js';
 /* eslint-disable @typescript-eslint/no-explicit-any -- these are the calls of JavaScript */
 
 test('unknown options, impossible values and surplus arguments throw before anything is sent', async (t) => {
-  const { queend: typed, paths } = await start(t);
+  const { queend: typed, paths, broker } = await start(t);
   const queend: any = typed;
   const [queue, keys] = [queend.jobs('q'), queend.keys('n')];
   const [job, named, handle] = [queue.job('id'), queue.named('a'), () => {}];
   const calls: [() => unknown, RegExp][] = [
     [() => new Queend({ timeout: 5 } as any), /unknown option "timeout"/],
-    [() => new Queend('http://localhost' as any), /options must be an object/],
+    [() => new Queend('http://localhost' as any), /options must be an object$/],
     [() => queend.jobs('q', 'group'), /options must be an object/],
     [() => queend.queue(7), /name of a queue/],
     [() => queue.push('welcome', { id: 'user-7', email: 'a@example.com' }), /unknown option "email"/],
     [() => queue.push('welcome', {}, {}), /3 arguments/],
     [() => queue.push(1, { delayMs: NaN }), /delayMs .* but is NaN/],
+    [() => queue.push(1, { delayMs: '3' }), /delayMs .* but is '3'$/],
     [() => queue.push(1, { delayMs: -1 }), /delayMs/],
     [() => queue.push(1, { priority: 1.5 }), /priority must be a whole number from 0 to 9/],
     [() => queue.push(1, { id: 7 }), /id must be/],
@@ -31,7 +32,8 @@ test('unknown options, impossible values and surplus arguments throw before anyt
     [() => queue.schedule('key', 1, { cron: '* * * * *', tz: 'UTC' }), /unknown option "tz"/],
     [() => queue.declare({ retries: 3 }), /unknown option "retries"/],
     [() => queue.declare({ retryLimit: NaN }), /retryLimit/],
-    [() => queue.list('active').next(), /state must be one of/],
+    [() => queue.list('active').next(), /state must be one of .* but is 'active'$/],
+    [() => broker.drain(queue), /drain takes the workers that work returns/],
     [() => queue.work('name', handle), /work takes a function/],
     [() => queue.work([]), /needs a handler/],
     [() => queue.work([named.handler(handle), named.handler(handle)]), /two handlers for jobs named "a"/],

@@ -76,3 +76,29 @@ test('withLock throws if its lock has expired, also when the work has not notice
     return sleep(20_000, null, { signal });
   }), { name: 'LockLost' });
 });
+
+test('a job keeps its id when it is retried', async (t) => {
+  const { queend, working } = await start(t);
+  const queue = queend.jobs('q');
+  const ids: string[] = [];
+  queue.work(async ({ id, progress }) => {
+    await progress(ids.push(id));
+    throw new DeadLetter();
+  }, working);
+  const handle = await queue.push(1, { id: 'first' });
+  for (const runs of [1, 2, 3]) {
+    if (runs > 1) await handle.retry();
+    await assert.rejects(handle.result(), { name: 'NotCompleted' });
+    assert.deepEqual((await collect(queue.deadLetters.list())).map(({ jobId }) => jobId), ['first']);
+    assert.equal((await handle.status()).progress, runs);
+  }
+  assert.deepEqual(ids, ['first', 'first', 'first']);
+});
+
+test('only a queue that exists has a list of dead letters', async (t) => {
+  const { queend } = await start(t);
+  const queue = queend.jobs('q');
+  await assert.rejects(collect(queue.deadLetters.list()), { name: 'Refused', status: 404 });
+  await queue.declare();
+  assert.deepEqual(await collect(queue.deadLetters.list()), []);
+});

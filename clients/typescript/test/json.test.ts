@@ -5,17 +5,19 @@ import { collect, start } from './rig.js';
 
 test('a number is read exactly or not at all', () => {
   const read = (literal: string) => exact(parse(`{"a": [\n${literal}]}`) as { a: unknown[] }).a[0];
-  for (const literal of ['9007199254740991', '0.30000000000000004', '1.500000000000000000', '1e308', '5e-324', '0e999']) {
+  for (const literal of ['9007199254740991', '0.30000000000000004', '1.500000000000000000', '1e308', '5e-324', '0e999', '0.10000000000000001', '1e21', '2e3']) {
     assert.equal(read(literal), Number(literal));
   }
   for (const literal of ['9007199254740992', '-1234567890123456789']) assert.equal(read(literal), BigInt(literal));
-  for (const literal of ['0.1234567890123456789', '9007199254740993.0', '1e400', '-1E-400', '1.2345e-323']) {
+  const integers = { '1e+18': 10n ** 18n, '-1.5E16': -15n * 10n ** 15n, '9007199254740993.0': 2n ** 53n + 1n, '10000000000e9': 10n ** 19n };
+  for (const [literal, value] of Object.entries(integers)) assert.equal(read(literal), value);
+  for (const literal of ['0.1234567890123456789', '0.10000000000000002000001', '9007199254740993.5', '1e400', '-1E-400', '1.2345e-323']) {
     assert.throws(() => read(literal), /would be rounded/, literal);
   }
 });
 
 test('a value that JSON would change is refused', () => {
-  const values = [NaN, -Infinity, 2 ** 53, new Date(NaN), new Map([[1, 2]]), new Set([1]), Promise.resolve(1)];
+  const values = [NaN, -Infinity, 2 ** 53, new Date(NaN), new Map([[1, 2]]), new Set([1]), Promise.resolve(1), Object.assign(new Error('lost'), { code: 1 })];
   for (const amount of values) assert.throws(() => stringify([{ amount }]), /"amount" cannot be sent as JSON/);
   assert.throws(() => stringify([new InexactNumber('0.1234567890123456789')]), RangeError);
   const plain = [null, {}, 6.02e23, 0.1 + 0.2, new Date(0), '1234567890123456789', { absent: undefined }];
@@ -54,6 +56,9 @@ test('large integers pass through payloads, progress, results, timers and keys',
   assert.equal(await queue.job('timer').result(), large + 2n);
   await queend.keys('n').put('k', large, { forever: true });
   assert.equal((await queend.keys('n').get('k'))?.value, large);
+  await queend.transaction({ kv: [{ op: 'incr', ns: 'n', key: 'k', delta: 2n ** 70n, forever: true }] });
+  assert.equal(await queend.keys('n').increment('k', -large, { forever: true, max: 2n ** 71n }), 2n ** 70n);
+  assert.equal(await queend.keys('n').increment('k', -(2n ** 70n), { forever: true }), 0n);
 });
 
 test('a decimal that would be rounded fails its own job and no other, whose dead letter can be listed', async (t) => {

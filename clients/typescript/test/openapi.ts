@@ -21,7 +21,7 @@ export type Checks = [
   None<Sent<wire.Message, Broker['PushedItem']>>,
   None<Sent<wire.Message, Broker['TxnItem']>>,
   None<Sent<wire.Ack, Broker['AckItem']>>,
-  None<Sent<wire.KeyOperation, Broker['KvOperation']>>,
+  None<Sent<wire.KeyOperation<number>, Broker['KvOperation']>>,
   None<Sent<wire.LockOperation, Broker['LockOperation']>>,
   None<Sent<wire.TimerOperation, Broker['TimerOperation']>>,
   None<Sent<wire.QueueOptions, Partial<Broker['QueueOptions']>>>,

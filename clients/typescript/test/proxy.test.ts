@@ -4,19 +4,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Queend } from 'queend';
 import { eventually, start } from './rig.js';
 
-const FOREIGN = [[404, '{"error":"Not Found","status":404}'], [200, '{"ok":true}'], [200, ''], [204, ''], [302, '']] as const;
+const FOREIGN = [[404, '{"error":"Not Found","code":"no_route"}'], [200, '{"id":"7"}'], [200, '{"ok":true}'], [200, ''], [204, ''], [302, '']] as const;
 
 for (const [status, text] of FOREIGN) {
   test(`a proxy's ${status} ${text} is neither a refusal nor a success`, async (t) => {
     const rig = await start(t);
     const seen = new Set<string>();
-    rig.intercept = (path, _, response) => !seen.has(path) && seen.add(path) && response.writeHead(status).end(text);
+    rig.intercept = (path, _, response) => !seen.has(path) && seen.add(path) && response.writeHead(status, { 'x-request-id': '7' }).end(text);
     const queue = rig.queend.jobs('q');
     await queue.declare({ retryLimit: 0 });
     queue.work(async ({ progress }) => progress(1).then(() => 'done'), rig.working);
     const handle = await queue.push(1);
     assert.equal(await handle.result(), 'done');
     assert.equal((await handle.status()).progress, 1);
+    assert.equal((await handle.cancel()).state, 'completed');
     await assert.rejects(rig.queend.keys('n').put('k', 1, { forever: true }), { name: 'OutcomeUnknown' });
   });
 }
@@ -69,4 +70,21 @@ test('a call that waits for a connection obeys its signal', async (t) => {
   hangUp.abort();
   await open;
   assert.equal(rig.paths.length, 32);
+});
+
+test('long polls that end at once are paced', async (t) => {
+  const rig = await start(t);
+  rig.intercept = (path, _, response) => (path.includes('/pop/') ? response.writeHead(204).end() : response.end('{}'));
+  const queue = rig.queend.jobs('q');
+  queue.work(() => {}, rig.working);
+  await assert.rejects(queue.job('id').result({ signal: AbortSignal.timeout(1000) }), { name: 'TimeoutError' });
+  assert.ok(rig.paths.length < 20, `${rig.paths.length} requests`);
+});
+
+test('a 403 names the call and the roles that it needs', async (t) => {
+  const rig = await start(t);
+  const body = '{"error":"Insufficient permissions","requiredRoles":["admin","read-write"]}';
+  rig.intercept = (path, _, response) => response.writeHead(403, { 'x-queen-code': 'forbidden' }).end(body);
+  const message = /DELETE \/api\/v1\/dlq needs one of the roles admin, read-write/;
+  await assert.rejects(rig.queend.jobs('q').deadLetters.deleteAll(), { name: 'Refused', code: 'forbidden', message });
 });

@@ -11,7 +11,7 @@ type Intercept = (path: string, body: string, response: ServerResponse) => unkno
 
 /** Responds with an error in the broker's shape. */
 export function refuse(response: ServerResponse, status: number, code: string, headers = {}) {
-  return response.writeHead(status, headers).end(JSON.stringify({ error: code, code }));
+  return response.writeHead(status, { ...headers, 'x-queen-code': code }).end(JSON.stringify({ error: code, code }));
 }
 
 /** Waits until a condition holds. */

@@ -86,7 +86,7 @@ const commands = {
   retry: async (queue, { id }) => void await queue.job(id).retry(),
   delete: (queue, { id }) => queue.job(id).delete(),
   list: (queue, { state }) => collect(queue.list(state), 'id'),
-  deadLetters: (queue) => collect(queue.deadLetters.list(), 'transactionId'),
+  deadLetters: (queue) => collect(queue.deadLetters.list(), 'jobId'),
   retryDeadLetters: async (queue) => void await queue.deadLetters.retryAll(),
   deleteDeadLetters: async (queue) => void await queue.deadLetters.deleteAll(),
   async lock(queue, { id, ttlSeconds }) {

@@ -293,3 +293,111 @@ test('a handler that hangs gives up its place, and too many of them end the work
   await hangs.push(2);
   await assert.rejects(worker.done, /2 handlers are still running/);
 });
+
+test('a handler whose lease is lost in an outage keeps its place, and the worker goes on', async (t) => {
+  const rig = await start(t);
+  const queue = rig.queend.jobs('q');
+  const handle = await queue.push(1);
+  let popsMeanwhile;
+  const worker = queue.work(async ({ attempt, signal }) => {
+    if (attempt > 1) return;
+    rig.intercept = (path, _, response) => response.writeHead(404).end();
+    await once(signal, 'abort');
+    rig.intercept = () => false;
+    const before = rig.paths.length;
+    await sleep(2500);
+    popsMeanwhile = rig.paths.slice(before).filter((path) => path.includes('/pop/'));
+  }, { ...rig.working, concurrency: 1, leaseSeconds: 1 });
+  await Promise.race([worker.done, eventually(() => popsMeanwhile!)]);
+  await Promise.race([worker.done, handle.result()]);
+  assert.deepEqual(popsMeanwhile, []);
+  await worker.stop();
+});
+
+for (const [event, leaseSeconds] of [['its step', 30], ['its step', 1], ['an outage', 1]] as const) {
+  test(`a handler that hangs after ${event} reaches maxRunSeconds, with a lease of ${leaseSeconds} s`, { timeout: 20_000 }, async (t) => {
+    const rig = await start(t);
+    const queue = rig.queend.jobs('q');
+    await queue.declare({ maxRunSeconds: 3 });
+    await queue.push(1);
+    const worker = queue.work(async (job) => {
+      if (event === 'its step') await job.complete();
+      else rig.intercept = (path, _, response) => response.destroy();
+      await new Promise(() => {});
+    }, { ...rig.working, concurrency: 1, leaseSeconds });
+    await assert.rejects(worker.done, /after a timeout/);
+    assert.equal(rig.errors.filter(({ message }) => message === 'the job has timed out').length, 1);
+  });
+}
+
+test('a job whose handler ignores the end of the grace is handed back without a charge', async (t) => {
+  const { queend, working, errors } = await start(t);
+  const queue = queend.jobs<string>('q');
+  await queue.declare({ retryLimit: 0 });
+  const handles = await queue.pushMany(['ignores', 'has completed', 'returns'].map((data) => ({ data })));
+  let started = 0;
+  const end = new AbortController();
+  const worker = queue.work(async ({ data, complete, signal }) => {
+    if (data === 'has completed') await complete();
+    started++;
+    await once(data === 'returns' ? signal : end.signal, 'abort');
+  }, { ...working, leaseSeconds: 3 });
+  await eventually(() => started === 3);
+  await worker.stop({ graceMs: 10 });
+  const states = await Promise.all(handles.map(async (handle) => (await handle.status()).state));
+  assert.deepEqual(states, ['retrying', 'completed', 'completed']);
+  await sleep(1200); // for a renewal
+  end.abort();
+  await sleep(100);
+  assert.deepEqual(errors, []);
+});
+
+test('stop serves as the listener of a signal', async (t) => {
+  const { queend, working } = await start(t);
+  const worker = queend.jobs('q').work(() => {}, working);
+  process.once('SIGUSR2', worker.stop.bind(worker));
+  process.emit('SIGUSR2' as 'message', 'SIGUSR2', 12);
+  await Promise.race([worker.done, sleep(5000, null, { ref: false }).then(() => assert.fail('it still runs'))]);
+});
+
+test('a cancel does not end a process that awaits progress in a callback, but another rejection does', async (t) => {
+  const { broker } = await start(t);
+  const program = `import { Queend } from 'queend';
+    const queue = new Queend({ url: '${broker.url}' }).jobs('q');
+    const handle = await queue.push(1);
+    queue.work(async (job) => {
+      setInterval(async () => { await job.progress(1); }, 10);
+      await handle.cancel();
+      await new Promise((resolve) => job.signal.aborted ? resolve() : job.signal.onabort = resolve);
+      setTimeout(() => Promise.reject(new Error('of the application')), 200);
+    });`;
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { timeout: 20_000 });
+  const [output, [code]] = await Promise.all([child.stderr.toArray(), once(child, 'exit')]);
+  assert.match(output.join(''), /^Error: of the application/m);
+  assert.equal(code, 1);
+});
+
+test('onError hears of a rollback whose job is completed, because a race may have hidden it', async (t) => {
+  const { queend, working, errors } = await start(t);
+  const queue = queend.jobs('q');
+  queue.work(async ({ complete }) => {
+    const step = complete({ kv: [{ op: 'check', ns: 'n', key: 'k', expect: 7, required: true }] });
+    await Promise.race([step, Promise.resolve()]);
+    await Promise.allSettled([step]);
+  }, working);
+  await (await queue.push(1)).result();
+  assert.deepEqual(errors.map(({ name }) => name), ['RolledBack']);
+});
+
+test('a Map whose keys JSON cannot keep is left out, after its promises have run', async (t) => {
+  const { queend, working, errors } = await start(t);
+  const queue = queend.jobs<number>('q');
+  await queue.declare({ retryLimit: 0 });
+  const keys = [[{ a: 1 }, { a: 2 }], [Object.create(null)], [1, '1'], [1, 'b']];
+  let ended = 0;
+  queue.work(({ data }) => new Map(keys[data].map((key) => [key, sleep(20).then(() => ++ended > 0)])), working);
+  const results = [];
+  for (const index of keys.keys()) results.push([await (await queue.push(index)).result(), ended]);
+  assert.deepEqual(results, [[undefined, 2], [undefined, 3], [undefined, 5], [{ 1: true, b: true }, 7]]);
+  assert.deepEqual(errors.map(({ name }) => name), Array(3).fill('ResultLeftOut'));
+});
