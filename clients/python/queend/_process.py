@@ -18,7 +18,7 @@ from . import _runtime
 from ._engine import TICK_SECONDS
 from .async_client import AsyncQueue
 from .client import Queue
-from .errors import Error
+from .errors import Error, Refused, StorageFull
 from .worker import AsyncWorker, Worker
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -27,8 +27,9 @@ LOG_FORMAT = "%(asctime)s %(levelname)s %(message)s"
 
 
 class Process:
-    def __init__(self, targets: Sequence[str]) -> None:
-        """Exits with 2 if a target is wrong."""
+    def __init__(self, targets: Sequence[str], refused_code: int = 1) -> None:
+        """Exits with 2 if a target is wrong. refused_code is the exit code after a refusal that will not heal."""
+        self._refused_code = refused_code
         self._workers = list(dict.fromkeys(map(_load, dict.fromkeys(targets))))
         for worker in self._workers:
             try:
@@ -36,7 +37,7 @@ class Process:
             except ValueError as error:
                 _refuse(str(error))
         self._forced = False  # the exit does not wait for handlers that go on
-        self.lease_seconds = max(worker._lease_seconds for worker in self._workers)
+        self.lease_seconds = min(worker._lease_seconds for worker in self._workers)
         logging.basicConfig(format=LOG_FORMAT)  # unless the application has done so
 
     def stop(self, grace: float) -> None:
@@ -59,7 +60,14 @@ class Process:
         if failure := self._failure():
             if not isinstance(failure, Error):
                 raise failure
-            sys.exit(f"queend: {failure}")
+            print(f"queend: {failure}", file=sys.stderr)
+            sys.exit(self._exit_code())
+
+    def _exit_code(self) -> int:
+        failure = self._failure()
+        if isinstance(failure, Refused) and not isinstance(failure, StorageFull):
+            return self._refused_code
+        return 1 if failure else 0
 
     def _failure(self) -> BaseException | None:
         ended = [worker._done for worker in self._workers if worker._done and worker._done.done()]
@@ -81,7 +89,7 @@ class Process:
             if failure := self._failure():
                 print(f"queend: {failure}", file=sys.stderr, flush=True)
             sys.stdout.flush()
-        os._exit(1 if self._failure() else 0)
+        os._exit(self._exit_code())
 
 
 async def _run_async(workers: list[AsyncWorker]) -> None:
@@ -96,11 +104,14 @@ def _load(target: str) -> Worker | AsyncWorker:
     if not module or not name:
         _refuse(f"{target!r} must look like app:worker")
     try:
-        found = getattr(importlib.import_module(module), name, None)
+        loaded = importlib.import_module(module)
     except ModuleNotFoundError as error:
         if error.name != module:
             raise
         _refuse(str(error))
+    if not hasattr(loaded, name):
+        _refuse(f"{module} has no variable {name!r}")
+    found = getattr(loaded, name)
     worker = found.worker() if isinstance(found, Queue | AsyncQueue) else found
     if not isinstance(worker, Worker | AsyncWorker):
         _refuse(f"{target} is not a worker or a queue; make a worker with queue.worker(handler)")

@@ -6,6 +6,7 @@ passed on, because one that is sent to the whole group would then count twice.
 """
 
 import contextlib
+import faulthandler
 import logging
 import math
 import multiprocessing
@@ -20,7 +21,9 @@ from ._process import EXIT_SECONDS, LOG_FORMAT, SIGNALS, Process
 from ._transport import log
 
 BEAT_SECONDS = 0.5
-MIN_SILENCE_SECONDS = 5  # a child that is silent for this long, and for longer than its leases last, hangs
+MIN_SILENCE_SECONDS = 5  # a child that is silent for this long, and for longer than its shortest lease, hangs
+ORPHAN_SECONDS = 2  # a child that hangs ends itself this much later, in case its supervisor has died
+REFUSED = 77  # the exit code of a child whose pop the broker has refused, as it would that of a new child
 MAX_PAUSE_SECONDS = 30  # between two starts of a child that keeps dying
 KILL_SECONDS = UNWIND_SECONDS + HAND_BACK_SECONDS + EXIT_SECONDS + 1  # after the grace period
 
@@ -106,8 +109,8 @@ class Supervisor:
         self._children.remove(child)
         if self._signals:
             self._code = self._code or int(code != 0 and child.ready)
-        elif not self._has_worked and code > 0:  # the application cannot be loaded, which no other start will change
-            self._code = code
+        elif code == REFUSED or (code > 0 and not self._has_worked):  # no other start would fare better
+            self._code = 1 if code == REFUSED else code
             self._signals += 1
         else:
             short_lived = time.monotonic() - child.born < MAX_PAUSE_SECONDS
@@ -120,16 +123,25 @@ def _serve(targets: Sequence[str], grace: float, pipe: Connection) -> None:
     """The main function of a child."""
     multiprocessing.set_start_method(None, force=True)  # the application's own pools get their usual default
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C during the import needs no traceback from each child
-    process = Process(targets)
+    process = Process(targets, REFUSED)
+    patience = max(process.lease_seconds, MIN_SILENCE_SECONDS) + ORPHAN_SECONDS
+
+    def postpone_end() -> None:
+        """The timer of faulthandler works even while a handler keeps the interpreter lock."""
+        faulthandler.dump_traceback_later(patience, exit=True, file=2)
 
     def beat() -> None:
         try:
             while True:
+                postpone_end()
                 if pipe.poll(BEAT_SECONDS):
                     process.stop(pipe.recv())
                 pipe.send(process.lease_seconds)
         except (EOFError, OSError):  # the supervisor has died
             process.stop(grace)
+        while True:
+            postpone_end()
+            time.sleep(BEAT_SECONDS)
 
     pipe.send(process.lease_seconds)
     threading.Thread(target=beat, daemon=True).start()

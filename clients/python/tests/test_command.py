@@ -6,6 +6,9 @@ import sys
 import time
 
 import pytest
+from conftest import until
+
+from queend.testing import Broker
 
 APP = """
 import asyncio, multiprocessing, os, re, subprocess, threading as threading_module, time, queend
@@ -132,6 +135,7 @@ def test_a_handler_that_blocks_the_loop_is_the_last_to_start_after_a_signal(jobs
     [
         ("app", "must look like"),
         ("app:handle", "not a worker"),
+        ("app:mial", "app has no variable 'mial'"),
         ("app:empty", "has no task"),
         ("missing:worker", "No module"),
         ("missing:worker --processes 2", "No module"),
@@ -193,8 +197,16 @@ def test_a_signal_to_the_whole_group_counts_once_and_charges_nothing(jobs, start
 
 @pytest.mark.parametrize("how", ["exit", "spin", "hang"])
 def test_a_process_that_dies_or_hangs_is_replaced(jobs, start, how):
-    start("app:fragile", "--processes", "1")
-    assert jobs.push(how).result(40) == 2
+    start("app:fragile", "app:tasks", "--processes", "1")  # the shorter of their leases counts
+    assert jobs.push(how).result(25) == 2
+
+
+def test_a_refused_token_ends_all_processes(start, monkeypatch):
+    with Broker({"JWT_ENABLED": "true", "JWT_SECRET": "s" * 32}) as broker:
+        monkeypatch.setenv("QUEEND_URL", broker.url)
+        process = start("app:worker", "--processes", "2")
+        assert "401" in process.communicate(timeout=15)[1]
+    assert process.returncode == 1
 
 
 @pytest.mark.parametrize("processes", [[], ["--processes", "1"]])
@@ -219,3 +231,12 @@ def test_the_processes_end_with_their_supervisor(client, start):
     client.jobs("tasks").push(None, name="pid").result(30)
     process.kill()
     process.communicate(timeout=20)  # returns when no process has the pipes
+
+
+def test_a_process_that_hangs_ends_without_its_supervisor(jobs, start):
+    process = start("app:fragile", "--processes", "1")
+    job = jobs.push("spin")
+    until(lambda: job.status().state == "running")
+    time.sleep(0.5)
+    process.kill()
+    assert "in misbehave" in process.communicate(timeout=15)[1]
