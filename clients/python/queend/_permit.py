@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from . import _checks, _json, _runtime, _wire
 from ._messages import new_id
-from ._transport import MIN_ATTEMPT_SECONDS, Request, Transport
+from ._transport import MIN_ATTEMPT_SECONDS, Request, Transport, log
 from .errors import Error, LockHeld, LockLost, OutcomeUnknown, Unavailable
 
 
@@ -40,6 +40,7 @@ class Permit:
         self._pid = os.getpid()
         self._expiry = 0.0  # until then it is certainly held
         self._given_up = False
+        self._entered = threading.Lock()  # is taken by the first block, and never released
         self._keeper: Future[None] | None = None
 
     def guard(self) -> _wire.KvOperation:
@@ -85,6 +86,8 @@ class Permit:
 
     def enter(self, on_loss: Callable[[], object]) -> None:
         """Begins a block, during which the lock renews itself."""
+        if not self._entered.acquire(blocking=False) and not self._given_up:
+            raise LockHeld(f"lock {self.name!r} is held by another block")
         if self._given_up or time.monotonic() > self._expiry - self._ttl / 2:
             self.renew()
         self._keeper = _runtime.spawn(lambda: self._keep(on_loss))
@@ -93,14 +96,16 @@ class Permit:
         """Ends a block. Raises LockLost if the lock has not lasted, unless the block has failed by itself."""
         if self._pid != os.getpid():  # a forked child leaves the block, whereas its parent is still in it
             return
+        lasted = time.monotonic() < self._expiry
         try:
             if self.lost.is_set():
                 _runtime.spawn(self.release)  # the broker may be unreachable, and the news must not wait for it
             else:
                 self.release()
-        except Error:
-            if not failed:
-                raise
+        except Error as error:
+            log.warning("lock %r could not be released, and is left to expire: %s", self.name, error)
+            if not lasted:
+                self.lost.set()
         if self.lost.is_set() and not failed:
             raise self._loss()
 

@@ -84,6 +84,22 @@ def test_a_release_whose_response_is_lost_is_no_loss(proxy):
     assert not lock.lost.is_set()
 
 
+def test_a_release_that_fails_does_not_fail_work_that_ended_in_time(proxy, caplog):
+    with queend.Client(proxy.url, timeout=0.2).lock("l", ttl=600) as lock:
+        proxy.serve = lambda *_: (404, b"<html>", {})
+    assert not lock.lost.is_set()
+    assert "lock 'l' could not be released" in caplog.text
+
+
+def test_a_lock_admits_one_block(client):
+    with client.lock("l", ttl=60) as lock:
+        with pytest.raises(queend.LockHeld), lock:
+            pytest.fail("a second block runs")
+        lock.renew()
+    with pytest.raises(queend.LockLost), lock:
+        pytest.fail("a block runs after the release")
+
+
 def test_the_loss_of_a_lock_cancels_an_async_block(queend_broker):
     async def main():
         client = queend.AsyncClient()
