@@ -1,19 +1,21 @@
 """Builds and sends the acks of a worker."""
 
+import asyncio
 import itertools
 import time
 from collections.abc import Callable
 from typing import NamedTuple
 
 from . import _json, _runtime, _wire
-from ._describe import describe
+from ._describe import describe, stack_of
 from ._lease import Delivery
 from ._queue import QueueRef
 from ._transport import Request, last_failure, log
-from .errors import DeadLetter, Error, Refused, RetryLater, StorageFull
+from .errors import DeadLetter, Error, Refused, RetryLater, Stopped, StorageFull
 
 MAX_BYTES = 1 << 20  # of the results in one request
 MAX_RESULT_BYTES = 256 << 10
+TIMED_OUT = "the job has timed out"
 
 
 class Ack(NamedTuple):
@@ -30,9 +32,11 @@ def hand_back(delivery: Delivery, why: str | None = None) -> Ack:
     return Ack(delivery, item)
 
 
-def failed(delivery: Delivery, why: str) -> Ack:
+def _failed(delivery: Delivery, error: BaseException) -> Ack:
+    event = "has raised an error after its step" if delivery.ending else "failed"
+    log.error("job %r %s (%s)", delivery.id, event, delivery.details(), exc_info=error)
     item = delivery.ack("failed")
-    item["error"] = why
+    item["error"] = describe(error)
     if delivery.retries is not None:
         item["retryLimit"] = delivery.retries
     return Ack(delivery, item)
@@ -46,17 +50,24 @@ def after_error(delivery: Delivery, error: BaseException) -> Ack:
         return ack
     if isinstance(error, DeadLetter):
         why = describe(error)
-        log.warning("job %r becomes a dead letter: %s", delivery.id, why.partition("\n")[0])
+        log.warning("job %r becomes a dead letter (%s): %s", delivery.id, delivery.details(), why.partition("\n")[0])
         return Ack(delivery, {**delivery.ack("dlq"), "error": why})
     if delivery.stop_reason == "timeout":
-        return failed(delivery, "timed out")
+        timeout = TimeoutError(TIMED_OUT).with_traceback(error.__traceback__)
+        if not isinstance(error, asyncio.CancelledError | Stopped):
+            timeout.__cause__ = error
+        return _failed(delivery, timeout)
     if delivery.stop_reason:
         return hand_back(delivery, delivery.stop_reason)
-    if delivery.ending:
-        log.error("the handler of job %r has raised an error after its step", delivery.id, exc_info=error)
-    else:
-        log.error("job %r failed", delivery.id, exc_info=error)
-    return failed(delivery, describe(error))
+    return _failed(delivery, error)
+
+
+def abandoned(delivery: Delivery) -> Ack:
+    """Returns the ack of a job whose handler goes on after its timeout."""
+    log.error("the handler of job %r has not stopped, and gives up its place", delivery.id)
+    if delivery.stop_reason == "lost":
+        return hand_back(delivery, "lost")
+    return _failed(delivery, TimeoutError(TIMED_OUT).with_traceback(stack_of(delivery.thread, delivery.work)))
 
 
 def encode_result(value: object) -> str | Exception | None:

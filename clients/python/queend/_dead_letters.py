@@ -7,7 +7,7 @@ from typing import Any
 
 from . import _checks, _json, _wire
 from ._messages import NAME_HEADER
-from ._queue import PAGE_SIZE, QueueRef
+from ._queue import OWN_GROUP, PAGE_SIZE, QueueRef
 from ._transport import Request, route
 from .errors import Error
 
@@ -22,7 +22,7 @@ class FailedJob:
     job_id: str
     name: str | None
     partition: str
-    group: str
+    group: str | None  # None for the queue's own
     data: Any
     error: str
     failed_at: datetime
@@ -61,6 +61,7 @@ class Selection:
             place = 0 if older is None else max(total - older, 0)
             rows = page["messages"][place - offset :] if place >= offset else []
             if not page["messages"] and place == offset:
+                self._checked(len(seen))
                 return
             offset = place + len(rows)
             older = max(total - offset, 0)
@@ -77,7 +78,7 @@ class Selection:
             retried += answer["replayed"]
         if answer["failed"]:
             raise Error(f"{retried} dead letters were retried, but {answer['failed']} others could not be")
-        return retried
+        return self._checked(retried)
 
     def _replay(self, limit: int) -> Any:
         body = _json.encode({**self._filters(), "onlyGroup": True, "limit": limit})
@@ -86,16 +87,22 @@ class Selection:
     def delete(self) -> int:
         request = Request(route("dlq", **self._filters()), "deleted", method="DELETE")
         deleted: int = self.queue.transport.request(request, repeatable=False)["deleted"]
-        return deleted
+        return self._checked(deleted)
+
+    def _checked(self, count: int) -> int:
+        """Raises NotFound if nothing has matched because the queue does not exist."""
+        if count == 0:
+            self.queue.look_up()
+        return count
 
 
 def _failed_job(row: _wire.DeadLetterRow) -> FailedJob:
     return FailedJob(
         id=row["id"],
-        job_id=row["transactionId"],
+        job_id=row.get("originalTransactionId") or row["transactionId"],
         name=(row.get("headers") or {}).get(NAME_HEADER),
         partition=row["partition"],
-        group=row["consumerGroup"],
+        group=None if row["consumerGroup"] == OWN_GROUP else row["consumerGroup"],
         data=row.get("data"),
         error=row.get("errorMessage") or "",
         failed_at=datetime.fromisoformat(row["failedAt"].replace("Z", "+00:00")),

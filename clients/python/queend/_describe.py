@@ -1,7 +1,9 @@
 """Writes an error as the text that is stored with its job: type and message, the stack, and then its causes."""
 
 import os
+import sys
 import traceback
+from types import CoroutineType, FrameType, TracebackType
 
 from .errors import DeadLetter, RetryLater
 
@@ -25,6 +27,23 @@ def describe(error: BaseException) -> str:
             part += frame
         text += part
     return text.decode(errors="ignore")  # a cut may have split a character
+
+
+def stack_of(thread: int, work: object) -> TracebackType | None:
+    """Returns where a running handler is: in work, if that is a suspended coroutine, or else in its thread."""
+    frames: list[FrameType] = []  # the innermost first
+    while isinstance(work, CoroutineType) and work.cr_await and (suspended := work.cr_frame):
+        frames.insert(0, suspended)
+        work = work.cr_await
+    if not frames:
+        frame = sys._current_frames().get(thread)
+        while frame and frame.f_code.co_filename != PACKAGE + "_handlers.py":  # which has called the handler
+            frames.append(frame)
+            frame = frame.f_back
+    stack = None
+    for each in frames:
+        stack = TracebackType(stack, each, each.f_lasti, each.f_lineno or 0)
+    return stack
 
 
 def _chain(error: BaseException) -> list[BaseException]:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from . import _acker, _runtime, _step, _wire
 from ._acker import Ack
 from ._lease import Delivery, Lease
+from ._loop_watch import LoopWatch
 from ._queue import POLL_SECONDS, QueueRef
 from ._transport import Request, log, route
 from .errors import OutcomeUnknown, Unavailable, WorkerStuck
@@ -48,6 +49,7 @@ class Engine:
         self._deadlines = deadlines
         self._pop_request = functools.cache(functools.partial(_pop_request, settings))
         self._renewals = _runtime.Pool(MAX_RENEWALS)
+        self._loop_watch = LoopWatch()
         self._failure: BaseException | None = None  # the first reason why the worker cannot go on
         self._lock = threading.RLock()  # for all that follows
         self._place_freed = threading.Condition(self._lock)
@@ -143,16 +145,37 @@ class Engine:
             for delivery in list(self._running):
                 if not delivery.started:
                     if now >= delivery.lease.start_by:
-                        self._give_up(delivery, self._queued, _acker.hand_back(delivery))
-                elif now >= delivery.deadline + UNWIND_SECONDS:
-                    log.error("the handler of job %r has not stopped, and gives up its place", delivery.id)
-                    lost = delivery.stop_reason == "lost"
-                    ack = _acker.hand_back(delivery, "lost") if lost else _acker.failed(delivery, "timed out")
-                    self._give_up(delivery, self._stuck, ack)
+                        self._give_up(delivery, self._queued)
+                elif now >= delivery.give_up_at:
+                    self._give_up(delivery, self._stuck)
                 elif now >= delivery.deadline:
                     delivery.stop("timeout")
+                    if not delivery.loop:
+                        _begin_grace([delivery])
+            self._watch_loop(now)
 
-    def _give_up(self, delivery: Delivery, group: set[Delivery], ack: Ack) -> None:
+    def _watch_loop(self, now: float) -> None:
+        """Probes the event loop while a handler on it is out of time.
+
+        The grace of that handler begins when the loop has delivered its cancel, as others may have held it up.
+        """
+        late = [delivery for delivery in self._running | self._stuck if now >= delivery.deadline and delivery.loop]
+        if late and (loop := late[0].loop):
+            self._loop_watch.probe(loop, lambda: _begin_grace(late))
+        seconds = self._settings.lease_seconds
+        if self._loop_watch.silence(now) < seconds:
+            return
+        queue = self._settings.queue.name
+        if not self._failure:
+            self._fail(WorkerStuck(f"the event loop of {queue!r} is still blocked {seconds} seconds after a timeout"))
+        for delivery in list(self._running):
+            if delivery in late:
+                self._give_up(delivery, self._stuck)
+            elif delivery.loop and delivery.close():
+                delivery.stop("shutdown")
+                self._close(_acker.hand_back(delivery))
+
+    def _give_up(self, delivery: Delivery, group: set[Delivery]) -> None:
         """Decides a job without its handler, which stays in group until it ends."""
         with delivery.lease.lock:
             if delivery.closed or delivery.started != (group is self._stuck):  # it has just ended or started
@@ -162,9 +185,8 @@ class Engine:
         group.add(delivery)
         if len(self._stuck) >= self._settings.concurrency and not self._failure:
             queue = self._settings.queue.name
-            stuck = len(self._stuck)
-            self._fail(WorkerStuck(f"{stuck} handlers of {queue!r} are still running after a timeout or a lost lease"))
-        self._close(ack)
+            self._fail(WorkerStuck(f"{len(self._stuck)} handlers of {queue!r} are still running after a timeout"))
+        self._close(_acker.abandoned(delivery) if delivery.started else _acker.hand_back(delivery))
 
     def _poll_until_stopped(self) -> None:
         try:
@@ -174,15 +196,19 @@ class Engine:
 
     def _poll(self) -> None:
         failures = 0
+        warned = False  # of the current outage
         while free := self._free_places():
             sent = time.monotonic()
             try:
                 self._pop(min(free, MAX_POP), sent)
                 failures = 0
+                warned = False
             except (Unavailable, OutcomeUnknown) as error:
                 if time.monotonic() - sent > 1:  # as when a proxy ends idle requests, so the broker may be well
                     failures = 0
-                log.warning("pop: %s", error)
+                if not warned:
+                    log.warning("a pop of %r has failed, and is repeated: %s", self._settings.queue.name, error)
+                warned = True
                 _runtime.sleep(self._settings.queue.transport.pause(failures, error))
                 failures += 1
 
@@ -223,6 +249,8 @@ class Engine:
     def finish(self, ack: Ack) -> None:
         """Any thread may call it."""
         delivery = ack.delivery
+        if delivery.loop:
+            self._loop_watch.note_life()
         with self._lock:
             if delivery.close():
                 self._close(ack)
@@ -306,6 +334,11 @@ class Engine:
                 log.warning("the result of job %r waits for room on the broker's disk", delivery.id)
                 delivery.ending = False
                 self._later.append((time.monotonic() + _step.ROOM_SECONDS, ack))
+
+
+def _begin_grace(deliveries: list[Delivery]) -> None:
+    for delivery in deliveries:
+        delivery.give_up_at = min(delivery.give_up_at, time.monotonic() + UNWIND_SECONDS)
 
 
 def _pop_request(settings: Settings, count: int) -> Request:

@@ -78,6 +78,8 @@ class Dispatcher:
                     result = _acker.encode_result(await _deferred.resolve(value, wait))
         except BaseException as error:  # even SystemExit would end only this call, and leave the job leased
             self._end_child(error)
+            if delivery.closed:  # the job was decided without its handler, so this ack is not sent
+                return _acker.hand_back(delivery)
             return _acker.after_error(delivery, error)
         finally:
             running.set(None)

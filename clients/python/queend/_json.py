@@ -53,15 +53,6 @@ def _base_value(value: object) -> object:
     raise TypeError(f"a {type(value).__name__} cannot be written as JSON")
 
 
-def is_plain(value: object) -> bool:
-    """Reports whether value has only types that JSON has."""
-    try:
-        _encode_plain(value)
-    except TypeError:
-        return False
-    return True
-
-
 def with_member(encoded_object: str, name: str, encoded_value: str) -> str:
     """Adds a member to an object that is not empty. Values are encoded early, so that later changes miss them."""
     return f'{encoded_object[:-1]},"{name}":{encoded_value}}}'

@@ -1,5 +1,6 @@
 """The jobs that a worker holds, and the renewal of their leases."""
 
+import asyncio
 import math
 import threading
 import time
@@ -26,7 +27,11 @@ class Delivery:
     started = False  # its handler was called
     closed = False  # its handler has ended or was given up, so the job takes no more calls
     ending = False  # a step or an ack was sent, so the lease may rightly be without the job
-    deadline = math.inf  # when its handler is out of time, or has lost the lease
+    deadline = math.inf  # when its handler is out of time
+    give_up_at = math.inf  # the end of the grace that follows
+    loop: asyncio.AbstractEventLoop | None = None  # on which its handler runs or is to run
+    thread = 0  # the identifier of the one that has called its handler
+    work: object = None  # what its handler has returned to be awaited
     retries: int | None = None  # those of its name, which replace the queue's
     last_call: Future[None] | None = None  # the last progress or step, behind which the next call or the ack waits
     progress: str | None = None  # the newest, as JSON
@@ -37,7 +42,8 @@ class Delivery:
     def __init__(self, lease: "Lease", message: _wire.PoppedMessage) -> None:
         self.lease = lease
         self.message = message
-        self.id = message["transactionId"]
+        self.transaction_id = message["transactionId"]  # for requests; a retry of a dead letter has a new one
+        self.id = message.get("originalTransactionId") or self.transaction_id
         self.headers = message.get("headers") or {}
         self.name = self.headers.get(NAME_HEADER)
 
@@ -52,8 +58,17 @@ class Delivery:
             return self._stopping
 
     def ack(self, status: str) -> _wire.AckItem:
-        partition = self.message["partitionId"]
-        return {"transactionId": self.id, "partitionId": partition, "leaseId": self.lease.id, "status": status}
+        return {
+            "transactionId": self.transaction_id,
+            "partitionId": self.message["partitionId"],
+            "leaseId": self.lease.id,
+            "status": status,
+        }
+
+    def details(self) -> str:
+        """Returns what a line of the log says about the job besides its id."""
+        name = f", name {self.name!r}" if self.name else ""
+        return f"queue {self.lease.queue.name!r}{name}, attempt {self.message['deliveryAttempt']}"
 
     def begin(self, timeout: float | None) -> bool:
         """Reports whether the handler may start: the worker goes on, and the lease certainly holds the job."""
@@ -63,6 +78,7 @@ class Delivery:
             if self.closed or self.stop_reason or lease.draining() or now >= min(lease.expiry, lease.start_by):
                 return False
             self.started = True
+            self.thread = threading.get_ident()
             self.deadline = min(lease.limit, now + (timeout or math.inf))
             return True
 
@@ -86,7 +102,6 @@ class Delivery:
     def lose(self, problem: str) -> Stopped:
         """Records that the lease no longer holds the job, and returns the error for its handler."""
         self.lease.release(self)
-        self.deadline = min(self.deadline, time.monotonic())
         if self.lease.out_of_time():
             self.stop("timeout")
         elif self.stop_reason != "lost":

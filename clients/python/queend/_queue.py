@@ -12,6 +12,7 @@ from .errors import Conflict, NotFound
 
 R = TypeVar("R")
 
+OWN_GROUP = "__QUEUE_MODE__"  # the broker's name for the group None
 POLL_SECONDS = 20
 PAGE_SIZE = 200
 UNFINISHED = ("scheduled", "waiting", "running", "retrying")
@@ -59,9 +60,13 @@ class QueueRef:
 
     def _is_parallel(self) -> bool:
         with contextlib.suppress(NotFound):
-            request = Request(route("resources", "queues", self.name, limit=1), "options")
-            return bool(self.transport.request(request, repeatable=True)["options"].get("delivery") == "parallel")
+            return bool(self.look_up()["options"].get("delivery") == "parallel")
         return False
+
+    def look_up(self) -> Any:
+        """Raises NotFound if the queue does not exist."""
+        request = Request(route("resources", "queues", self.name, limit=1), "options")
+        return self.transport.request(request, repeatable=True)
 
     def apply_timer(self, timer: Timer) -> None:
         self.transport.request(Request("/timers", "results", f'{{"operations":[{timer.encoded}]}}'), repeatable=True)
@@ -86,7 +91,7 @@ class QueueRef:
         while True:
             path = route("jobs", self.name, state=state, group=self.group, after=after, limit=PAGE_SIZE)
             page = self.transport.request(Request(path, "jobs"), repeatable=True)
-            yield [status_of(job, Any) for job in page["jobs"]]
+            yield [status_of(job) for job in page["jobs"]]
             if not (after := page.get("next")):
                 return
 
@@ -103,7 +108,7 @@ class JobRef:
         _checks.text("partition", self.partition, empty=True)
 
     def status(self) -> JobStatus[Any]:
-        return status_of(self._look_up(), self.result_type)
+        return status_of(self._look_up())
 
     def cancel(self) -> JobStatus[Any]:
         return self._change("cancel", repeatable=True)
@@ -124,15 +129,14 @@ class JobRef:
 
     def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
         job = self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)
-        return status_of(job, self.result_type)
+        return status_of(job)
 
     def route(self, *action: str, **query: object) -> str:
         queue = self.queue
         return route("jobs", queue.name, self.id, *action, partition=self.partition or None, group=queue.group, **query)
 
 
-def status_of(job: _wire.Job, result_type: Any) -> JobStatus[Any]:
-    result = job.get("result")
+def status_of(job: _wire.Job) -> JobStatus[Any]:
     return JobStatus(
         id=job["id"],
         state=job["state"],
@@ -141,6 +145,6 @@ def status_of(job: _wire.Job, result_type: Any) -> JobStatus[Any]:
         worker=job.get("worker"),
         cancel_requested=job.get("cancelRequested", False),
         progress=job.get("progress"),
-        result=None if result is None else _json.convert(result, result_type, f"the result of job {job['id']!r}"),
+        result=job.get("result"),
         partition=job.get("partition"),
     )

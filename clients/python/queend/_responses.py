@@ -37,7 +37,7 @@ SMALL_BYTES = 16 << 10  # a proxy's 413 for a request up to this size is a passi
 Shape = str | int
 
 
-def read(response: Response, shape: Shape, sent_bytes: int) -> Any:
+def read(response: Response, shape: Shape, method: str, path: str, sent_bytes: int) -> Any:
     """Returns the JSON of a success, and raises the error of anything else."""
     if response.status == 204 and shape == "messages":
         return {"messages": []}
@@ -49,8 +49,9 @@ def read(response: Response, shape: Shape, sent_bytes: int) -> Any:
         return body
     retry_after = response.headers.get("Retry-After", "")
     seconds = int(retry_after) if re.fullmatch("[0-9]{1,9}", retry_after) else 0
-    if response.status >= 400 and _is_brokers_error(response, body):
-        raise _failure(response.status, body, seconds)
+    if response.status >= 400 and (code := response.headers.get("X-Queen-Code")) is not None:
+        said = body if isinstance(body, dict) else {"error": code}
+        raise _failure(response.status, said, f"{method} /api/v1{path.partition('?')[0]}", seconds)
     kind: type[Error] = Overloaded if response.status == 429 else OutcomeUnknown
     if response.status == 413 and sent_bytes > SMALL_BYTES:  # only a smaller request can pass
         kind = Refused
@@ -64,17 +65,7 @@ def _has_shape(body: object, shape: Shape) -> bool:
     return isinstance(body, list) and len(body) == shape and all(isinstance(item, dict) for item in body)
 
 
-def _is_brokers_error(response: Response, body: object) -> bool:
-    if not isinstance(body, dict) or not isinstance(body.get("error"), str):
-        return False
-    if isinstance(body.get("code"), str) or "reason" in body or body.get("success") is False:
-        return True
-    if response.status in (401, 403) and response.headers.get("WWW-Authenticate", "").startswith("Bearer"):
-        return body.keys() <= {"error", "hint", "requiredRoles"}
-    return str(body["error"]).startswith(("kv_", "locks_", "timer_", "timers_"))
-
-
-def _failure(status: int, body: dict[str, Any], retry_after: float) -> Error:
+def _failure(status: int, body: dict[str, Any], call: str, retry_after: float) -> Error:
     # The routes of keys, locks and timers have their code in "error", and a finer one in "reason".
     # A transaction has its code in "reason".
     names = (str(body.get(member, "")) for member in ("code", "error", "reason"))
@@ -86,4 +77,9 @@ def _failure(status: int, body: dict[str, Any], retry_after: float) -> Error:
         kind = Unavailable
     elif status == 408 or (status >= 500 and status != 507):
         kind = OutcomeUnknown
-    return kind(f"the broker responded with {status}: {body.get('detail') or body['error']}", status, code, retry_after)
+    text = f"the broker responded with {status}: {body.get('detail') or body.get('error')}"
+    if roles := body.get("requiredRoles"):
+        text += f": {call} needs one of the roles {', '.join(roles)}"
+    elif status == 403:
+        text += f" ({call})"
+    return kind(text, status, code, retry_after)

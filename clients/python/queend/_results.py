@@ -102,7 +102,8 @@ def _long_poll(job: JobRef, deadline: float) -> Any:
     transport = job.queue.transport
     failures = 0
     while True:
-        left = max(deadline - time.monotonic(), 0.001)
+        sent = time.monotonic()
+        left = max(deadline - sent, 0.001)
         share = max(left / 4, MIN_ATTEMPT_SECONDS)  # so that a silent address leaves time for another
         seconds = min(left, share, POLL_SECONDS)
         request = Request(job.route(wait="true", timeout=math.ceil(seconds * 1000)), "state")
@@ -111,6 +112,7 @@ def _long_poll(job: JobRef, deadline: float) -> Any:
             found = transport.attempt(request, seconds + min(share, transport.timeout, LOOK_UP_SECONDS))
             if found["state"] not in UNFINISHED:
                 return _result(job, found)
+            _runtime.sleep(min(sent + ROUND_SECONDS, deadline) - time.monotonic())  # in case it has not waited
             failures = 0
         except (Unavailable, OutcomeUnknown) as error:
             failure = error
@@ -123,11 +125,13 @@ def _long_poll(job: JobRef, deadline: float) -> Any:
 def _result(job: JobRef, found: _wire.Job) -> Any:
     if "state" not in found:
         raise NotFound(f"job {job.id!r} is not known", 404, "not_found")
-    status = status_of(found, job.result_type)
+    status = status_of(found)
     if status.state != "completed":
         detail = f": {status.error}" if status.error else ""
         raise NotCompleted(f"job {job.id!r} has ended as {status.state}{detail}", status.state)
-    return status.result
+    if status.result is None:
+        return None
+    return _json.convert(status.result, job.result_type, f"the result of job {job.id!r}")
 
 
 def _timeout(job: JobRef, cause: Exception | None) -> ResultTimeout:

@@ -33,6 +33,7 @@ async def _interruptibly(delivery: Delivery, work: Awaitable[object]) -> object:
         with contextlib.suppress(RuntimeError):  # the application has closed its loop
             loop.call_soon_threadsafe(cancel)
 
+    delivery.work = work
     delivery.interrupt = interrupt
     if delivery.stop_reason:
         interrupt()
@@ -53,7 +54,10 @@ class Tasks:
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
 
     def start(self, deliveries: list[Delivery]) -> None:
-        self._loop().call_soon_threadsafe(self._create, deliveries, context=self._context)
+        loop = self._loop()
+        for delivery in deliveries:
+            delivery.loop = loop
+        loop.call_soon_threadsafe(self._create, deliveries, context=self._context)
 
     def _create(self, deliveries: list[Delivery]) -> None:
         for delivery in deliveries:
@@ -104,8 +108,12 @@ class Threads:
     def _run(self, delivery: Delivery) -> None:
         async def wait(work: Awaitable[object]) -> object:
             outcome: Future[object] = Future()
-            asyncio.run_coroutine_threadsafe(_relay(_interruptibly(delivery, work), outcome), self._loop())
-            return outcome.result()
+            delivery.loop = self._loop()
+            try:
+                asyncio.run_coroutine_threadsafe(_relay(_interruptibly(delivery, work), outcome), delivery.loop)
+                return outcome.result()
+            finally:
+                delivery.loop = None
 
         try:
             self._dispatcher.run(delivery, wait).send(None)  # wait blocks and never suspends, so this runs to the end

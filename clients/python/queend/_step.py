@@ -14,12 +14,11 @@ from concurrent.futures import Future
 from . import _acker, _json, _runtime, _wire
 from ._acker import Ack
 from ._lease import Delivery
-from ._queue import JobRef
+from ._queue import OWN_GROUP, JobRef
 from ._transaction import Transaction
 from ._transport import Request, route
 from .errors import Conflict, Error, OutcomeUnknown, Refused, Stopped, StorageFull, Unauthorized, Unavailable
 
-OWN_GROUP = "__QUEUE_MODE__"  # a queue with several groups needs even its own to be named
 ROOM_SECONDS = 1  # between two attempts while the disk is full
 
 _pool = _runtime.PerProcess(lambda: _runtime.Pool(_runtime.MAX_CALLS))
@@ -124,7 +123,7 @@ def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
     members: _wire.ProgressRequest = {"leaseId": lease.id, "partition": delivery.message["partition"]}
     members["group"] = lease.queue.group or OWN_GROUP
     body = _json.with_member(_json.encode(members), "progress", progress)
-    request = Request(route("jobs", lease.queue.name, delivery.id, "progress"), "cancelled", body)
+    request = Request(route("jobs", lease.queue.name, delivery.transaction_id, "progress"), "cancelled", body)
     try:
         stored: _wire.ProgressStored = lease.queue.transport.request(request, repeatable=True, urgent=True)
     except Conflict as error:
@@ -203,7 +202,7 @@ def _has_committed(delivery: Delivery, expiry: float) -> bool:
     """Until the lease expires, nobody else can have completed the job."""
     queue = dataclasses.replace(delivery.lease.queue, group=delivery.lease.queue.group or OWN_GROUP)
     with contextlib.suppress(Error):
-        status = JobRef(queue, delivery.id, delivery.message["partition"]).status()
+        status = JobRef(queue, delivery.transaction_id, delivery.message["partition"]).status()
         ours = status.attempts in (None, delivery.message["deliveryAttempt"])
         return status.state == "completed" and ours and time.monotonic() < expiry
     return False

@@ -155,7 +155,7 @@ class Transport:
                 addresses[index % len(addresses)], method, request.path, body, headers, _rest(seconds, began)
             )
             self._warn_once(response.headers.get_all("X-Queen-Warning", ()))
-            return _responses.read(response, request.shape, len(body or b""))
+            return _responses.read(response, request.shape, method, request.path, len(body or b""))
         except (Unavailable, OutcomeUnknown) as error:
             if self._current == index and not isinstance(error, Overloaded):
                 self._current = (index + 1) % len(addresses)

@@ -62,6 +62,7 @@ class Job(TypedDict, total=False):
 class DeadLetterRow(TypedDict, total=False):
     id: str
     transactionId: str
+    originalTransactionId: str
     partition: str
     consumerGroup: str
     data: Any
@@ -73,6 +74,7 @@ class DeadLetterRow(TypedDict, total=False):
 class PoppedMessage(TypedDict, total=False):
     id: str
     transactionId: str
+    originalTransactionId: str
     partition: str
     partitionId: str
     leaseId: str

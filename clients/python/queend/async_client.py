@@ -182,17 +182,17 @@ class AsyncJobHandle(Generic[R]):
         self._job = job
         self._session = session
 
-    async def status(self) -> JobStatus[R]:
+    async def status(self) -> JobStatus[Any]:
         return await wait(self._job.status)
 
     async def result(self, timeout: float | None = None) -> R:
         result: R = await asyncio.wrap_future(self._session.results.get().wait(self._job, timeout))
         return result
 
-    async def cancel(self) -> JobStatus[R]:
+    async def cancel(self) -> JobStatus[Any]:
         return await wait(self._job.cancel)
 
-    async def retry(self) -> JobStatus[R]:
+    async def retry(self) -> JobStatus[Any]:
         return await wait(self._job.retry)
 
     async def delete(self) -> None:

@@ -227,7 +227,7 @@ class JobHandle(Generic[R]):
         self._job = job
         self._session = session
 
-    def status(self) -> JobStatus[R]:
+    def status(self) -> JobStatus[Any]:
         return self._job.status()
 
     def result(self, timeout: float | None = None) -> R:
@@ -235,11 +235,11 @@ class JobHandle(Generic[R]):
         result: R = block(self._session.results.get().wait(self._job, timeout))
         return result
 
-    def cancel(self) -> JobStatus[R]:
+    def cancel(self) -> JobStatus[Any]:
         """Ends a waiting job, or tells the handler of a running one to stop. Without a group, it does so for all."""
         return self._job.cancel()
 
-    def retry(self) -> JobStatus[R]:
+    def retry(self) -> JobStatus[Any]:
         """Makes a scheduled or retrying job due now, or gives a failed one new retries. Otherwise raises Conflict."""
         return self._job.retry()
 

@@ -95,7 +95,7 @@ class UnknownJob(Error):
 
 
 class WorkerStuck(Error):
-    """The worker has stopped, because too many handlers went on after a timeout or a lost lease."""
+    """The worker has stopped, because too many handlers went on after a timeout, or one blocks the event loop."""
 
 
 class RetryLater(Exception):

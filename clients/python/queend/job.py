@@ -25,13 +25,12 @@ class _Job(Generic[P]):
         message = delivery.message
         self._delivery = delivery
         self.data: P = message["data"]
-        self.id = delivery.id  # the transaction id, as in the handle of its push
+        self.id = delivery.id  # as in the handle of its push, also after a retry
         self.name = delivery.name  # None for a job without one
         self.message_id = message["id"]  # the broker's own id of the message
         self.partition = message["partition"]
         self.headers = delivery.headers
         self.attempt = message["deliveryAttempt"]  # counts from 1
-        self._thread = threading.get_ident()
 
     @classmethod
     def current(cls: type[J]) -> J:
@@ -83,7 +82,7 @@ class Job(_Job[P], Generic[P, R]):
         try:
             _step.start(self._delivery, result, Transaction(push, kv, timers)).result()
         except Refused:
-            if threading.get_ident() == self._thread:  # the handler may never see the error of another thread
+            if threading.get_ident() == self._delivery.thread:  # the handler may never see the error of another thread
                 self._delivery.refusal_caught = lambda: True
             raise
 

@@ -1,4 +1,5 @@
 import http.client
+import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ from queend.pytest_plugin import queend_broker
 
 __all__ = ["queend_broker"]
 
-KEPT_HEADERS = ("x-queen-warning", "www-authenticate")
+KEPT_HEADERS = ("x-queen-warning", "x-queen-code")
 
 
 @pytest.fixture(autouse=True)
@@ -50,9 +51,9 @@ def work(client):
             run.result(20)
 
 
-def refusal(status):
+def refusal(status, code="refused"):
     """Returns a response of the proxy that looks like the broker's."""
-    return (status, b'{"error":"refused","code":"refused"}', {})
+    return (status, json.dumps({"error": "refused", "code": code}).encode(), {"X-Queen-Code": code})
 
 
 def until(test, seconds=20):

@@ -8,6 +8,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
+from conftest import until
 
 import queend
 
@@ -39,14 +40,18 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
         assert (done.returncode, done.stderr) == (0, ""), done.stdout
         return done.stdout.splitlines()
 
-    with subprocess.Popen([sys.executable, "-m", "queend", "worker", "app:emails"], cwd=tmp_path) as worker:
+    command = [sys.executable, "-m", "queend", "worker", "app:emails", "app:busy"]
+    with subprocess.Popen(command, cwd=tmp_path) as worker:
         try:
             for program in programs:
                 assert run("-c", program) == re.findall(r"print\(.*\)  # (.*)", program)
             (item,) = re.findall(r"```json\n(.*?)```", PAGE.read_text(), re.DOTALL)
             with urllib.request.urlopen(f"{queend_broker.url}/api/v1/push", f'{{"items":[{item}]}}'.encode()) as pushed:
                 id = json.load(pushed)[0]["transaction_id"]
-            assert queend.Client().jobs("emails").job(id).result(30) == "welcomed ann in 2030"
+            emails = queend.Client().jobs("emails")
+            assert emails.job(id).result(30) == "welcomed ann in 2030"
+            emails.push({"to": "bob"}, name="sign_up").result(30)
+            until(lambda: len(list(emails.list_jobs("completed"))) == 4)
         finally:
             worker.terminate()
     assert worker.returncode == 0

@@ -13,8 +13,8 @@ from conftest import refusal
 import queend
 from queend import _pusher
 
-FULL = (429, b'{"error":"refused","code":"queue_full"}', {})
-NO_LEADER = (503, b'{"error":"refused","code":"no_leader"}', {})
+FULL = refusal(429, "queue_full")
+NO_LEADER = refusal(503, "no_leader")
 
 
 def script(proxy, route, *answers):
@@ -257,3 +257,39 @@ def test_a_proxy_that_loses_its_route_makes_no_dead_letter(proxy, jobs, work):
     script(proxy, "/ack", (404, b"{}", {}))
     work(queend.Client(proxy.url).queue("jobs").worker(lambda job: "done", lease_seconds=2))
     assert jobs.push(1).result(30) == "done"
+
+
+@pytest.mark.parametrize("body", [b'{"error":"Not Found","code":"route_not_found"}', b'{"success":false,"error":"no"}'])
+def test_a_gateways_errors_end_no_worker_and_are_logged_once(proxy, jobs, work, caplog, body):
+    script(proxy, "/pop/", *[(404, body, {})] * 3)
+    work(queend.Client(proxy.url).queue("jobs").worker(lambda job: "done"))
+    assert jobs.push(1).result(10) == "done"
+    assert caplog.text.count("not the broker's") == 1
+
+
+@pytest.mark.parametrize("answer", [(204, b"", {}), (200, b"{}", {}), (200, b'{"id":"a","state":"waiting"}', {})])
+def test_long_polls_that_end_early_do_not_spin(proxy, work, answer):
+    paths = []
+    proxy.serve = lambda path, body, forward: paths.append(path) or answer
+    queue = queend.Client(proxy.url).queue("q")
+    work(queue.worker(print))
+    with pytest.raises(queend.ResultTimeout):
+        queue.job("a").result(0.5)
+    assert len(paths) < 20
+
+
+def test_a_handler_that_outlasts_an_outage_keeps_its_place_and_its_worker(proxy, jobs, work):
+    events = []
+
+    def handle(job):
+        events.append("start")
+        if job.attempt == 1:
+            proxy.serve = lambda *_: None
+            job.stopping.wait(20)
+            proxy.serve = lambda path, body, forward: forward()
+            time.sleep(2)
+        events.append(job.stop_reason)
+
+    work(queend.Client(proxy.url).queue("jobs").worker(handle, concurrency=1, lease_seconds=1))
+    jobs.push(1).result(15)
+    assert events == ["start", "lost", "start", None]

@@ -29,7 +29,7 @@ def test_jobs_and_dead_letters_are_listed_in_pages(jobs, dead):
 
     assert list(map(sorted, asyncio.run(main()))) == [sorted(handle.id for handle in dead)] * 2
     (letter,) = jobs.dead_letters(error_contains="number 7")
-    assert (letter.data, letter.name, letter.job_id) == (7, "n", dead[7].id)
+    assert (letter.data, letter.name, letter.job_id, letter.group) == (7, "n", dead[7].id, None)
 
 
 @pytest.mark.parametrize("again", [False, True])
@@ -62,6 +62,31 @@ def test_a_job_is_retried_or_deleted(jobs, dead):
             call()
     dead[1].delete()
     assert sorted(letter.data for letter in jobs.dead_letters()) == list(range(2, 11))
+
+
+def test_a_job_keeps_its_id_over_a_retry(queend_broker, jobs):
+    ids = []
+
+    def handle(job):
+        ids.append(job.id)
+        job.progress(1)
+        return job.complete(result="done") if len(ids) == 3 else bury(job)
+
+    job = jobs.push(1, id="a")
+    for _ in range(2):
+        queend_broker.drain(jobs.worker(handle))
+        assert [(letter.job_id, letter.error.splitlines()[0]) for letter in jobs.dead_letters()] == [("a", "number 1")]
+        job.retry()
+    queend_broker.drain(jobs.worker(handle))
+    assert (ids, job.result(0)) == (["a"] * 3, "done")
+
+
+def test_only_a_queue_that_exists_has_no_dead_letters(client, jobs):
+    assert (list(jobs.dead_letters()), jobs.retry_dead_letters(), jobs.delete_dead_letters()) == ([], 0, 0)
+    mistyped = client.jobs("jbos")
+    for call in (lambda: list(mistyped.dead_letters()), mistyped.retry_dead_letters, mistyped.delete_dead_letters):
+        with pytest.raises(queend.NotFound):
+            call()
 
 
 def test_a_transaction_commits_all_or_nothing(client, jobs):

@@ -10,7 +10,9 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from decimal import Decimal
 from pathlib import Path
+from typing import Any, TypedDict
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import pytest
 from conftest import failure_of
@@ -44,8 +46,8 @@ def test_arguments_and_results_arrive_as_their_annotations_say(client, work):
 
     work(client.jobs("shop").worker())
     handle = bill.delay(ORDER, tip=Decimal(1))
-    assert handle.result(20) == handle.status().result == bill(ORDER, tip=1) == [ORDER]
-    assert client.jobs("shop").job(handle.id).result() == [ORDER_JSON]
+    assert handle.result(20) == bill(ORDER, tip=1) == [ORDER]
+    assert client.jobs("shop").job(handle.id).result() == handle.status().result == [ORDER_JSON]
     from_elsewhere = client.jobs("shop").push({"order": ORDER_JSON | {"eur": 12.5}, "tip": 1}, name="bill")
     assert from_elsewhere.result(20) == [ORDER_JSON | {"eur": "12.5"}]
 
@@ -75,6 +77,83 @@ def test_a_call_that_does_not_fit_is_refused_at_once_or_fails_its_job(jobs, work
         handle = jobs.push(payload, name="add")
         assert text in str(failure_of(handle))
         assert handle.status().attempts == 1
+
+
+@dataclass(eq=False)
+class Line:
+    qty: int = 1
+    parts: "list[Line] | None" = None
+
+
+@dataclass(eq=False)
+class Gift(Line):
+    note: str = ""
+
+
+class Address(TypedDict):
+    city: str
+
+
+def task_of(queue, kind):
+    def take(value: kind): ...
+
+    return queue.task(retries=0)(take)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (dict, {"eur": Decimal("1.5")}),
+        (dict[str, Any], {"at": [ORDER.at]}),
+        (float, 2**60 + 1),
+        (Address, {"city": "Rome", "zip": 1}),
+        (list[Line], [Gift(note="for you")]),
+        (Any, {1: (2, 3)}),
+    ],
+)
+def test_an_argument_that_would_change_is_refused(kind, value):
+    with pytest.raises(TypeError, match="the argument value of take"):
+        task_of(queend.Client().jobs("q"), kind).message(value)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (Any, {"a": (1, 2.5, None)}),
+        (tuple[float, ...], [1, 2.5]),
+        (Line, Line(2, [Line()])),
+        (frozenset[UUID], {ORDER.id}),
+        (datetime, datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Rome"))),  # this hour occurs twice
+    ],
+)
+def test_an_argument_that_keeps_its_value_is_accepted(kind, value):
+    assert task_of(queend.Client().jobs("q"), kind).message(value).queue == "q"
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (list[Line], [{"qty": 2}, {"qyt": 2}]),
+        (Line | None, {"parts": [{"qyt": 2}]}),
+        (dict[int, tuple[int, Address]], {"1": [1, {"city": "Rome", "qyt": 2}]}),
+    ],
+)
+def test_an_unknown_field_fails_its_job(jobs, work, kind, value):
+    task_of(jobs, kind)
+    work(jobs.worker())
+    assert "unknown field 'qyt'" in str(failure_of(jobs.push({"value": value}, name="take")))
+
+
+def test_a_result_that_does_not_fit_fails_only_the_call_for_it(jobs, work):
+    @jobs.task
+    def wrong() -> str:
+        return 5
+
+    work(jobs.worker())
+    handle = wrong.delay()
+    with pytest.raises(TypeError, match="the result of job"):
+        handle.result(20)
+    assert handle.status().result == 5
 
 
 def test_a_task_that_cannot_work_is_refused_where_it_is_defined(jobs):

@@ -37,7 +37,7 @@ def test_a_write_moves_on_from_an_address_that_refuses_connections(queend_broker
 
 
 def test_retry_after_is_obeyed(proxy):
-    answers = [(429, b'{"error":"busy","code":"overloaded"}', {"Retry-After": 1})]
+    answers = [(429, b'{"error":"busy","code":"overloaded"}', {"Retry-After": 1, "X-Queen-Code": "overloaded"})]
     proxy.serve = lambda path, body, forward: answers.pop() if answers else forward()
     began = time.monotonic()
     assert queend.Client(proxy.url).keys("ns").increment("n") == 1
@@ -51,22 +51,36 @@ def test_retry_after_is_obeyed(proxy):
         (503, {"error": "kv_disabled"}, queend.Unavailable),
         (503, {"error": "kv_unavailable", "reason": "kv_timeout"}, queend.OutcomeUnknown),
         (503, {"error": "text", "code": "outcome_unknown"}, queend.OutcomeUnknown),
-        (502, "Bad Gateway", queend.OutcomeUnknown),
         (507, {"error": "text", "code": "storage_full"}, queend.StorageFull),
         (403, {"error": "kv_quota_exceeded", "reason": "kv_store_full"}, queend.Refused),
-        (302, "", queend.OutcomeUnknown),
-        (404, {"error": "Not Found"}, queend.OutcomeUnknown),
-        (401, {"error": "invalid_token"}, queend.OutcomeUnknown),
-        (413, "Request Entity Too Large", queend.OutcomeUnknown),
-        (200, {"status": "ok"}, queend.OutcomeUnknown),
-        (204, "", queend.OutcomeUnknown),
+        (400, "", queend.Refused),
     ],
 )
 def test_errors_have_types(proxy, status, body, error):
-    proxy.serve = lambda *_: (status, json.dumps(body).encode(), {})
+    proxy.serve = lambda *_: (status, json.dumps(body).encode(), {"X-Queen-Code": "any"})
     with pytest.raises(queend.Error) as failure:
         queend.Client(proxy.url, timeout=0.2).keys("ns").increment("n")
     assert (type(failure.value), failure.value.status) == (error, status)
+
+
+@pytest.mark.parametrize(
+    ("status", "body"),
+    [
+        (502, "Bad Gateway"),
+        (302, ""),
+        (404, {"error": "Not Found", "code": "route_not_found"}),
+        (403, {"error": "Forbidden", "reason": "waf"}),
+        (401, {"error": "invalid_token", "success": False}),
+        (413, "Request Entity Too Large"),
+        (200, {"status": "ok"}),
+        (204, ""),
+    ],
+)
+def test_a_proxys_response_leaves_the_outcome_unknown(proxy, status, body):
+    proxy.serve = lambda *_: (status, json.dumps(body).encode(), {})
+    with pytest.raises(queend.OutcomeUnknown) as failure:
+        queend.Client(proxy.url, timeout=0.2).keys("ns").increment("n")
+    assert failure.value.status == status
 
 
 def test_a_token_function_is_asked_for_each_request():
@@ -78,6 +92,7 @@ def test_a_token_function_is_asked_for_each_request():
             with pytest.raises(queend.Unauthorized) as failure:
                 queue.push(1)
             assert failure.value.status == status
+        assert failure.match("POST /api/v1/push needs one of the roles .*read-write")
         queue.push(1)
         with pytest.raises(queend.Unauthorized):
             queend.Client(broker.url, token="").queue("q").worker(print).run()

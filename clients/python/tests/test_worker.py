@@ -74,7 +74,7 @@ def test_a_result_that_cannot_be_stored_is_left_out(client, jobs, work, caplog, 
 
 @pytest.mark.parametrize("step", [False, True])
 def test_a_result_waits_for_a_full_disk_under_its_lease(proxy, jobs, work, step):
-    full = (507, b'{"error":"full","code":"storage_full"}', {})
+    full = refusal(507, "storage_full")
     proxy.serve = lambda path, body, forward: full if b"large" in body else forward()
 
     def handle(job):
@@ -400,7 +400,9 @@ def test_handlers_that_hang_give_up_their_places_until_the_worker_stops(jobs):
     with ThreadPoolExecutor() as pool:
         try:
             run = pool.submit(jobs.worker(handlers, concurrency=2).run)
-            assert "timed out" in str(failure_of(jobs.push(1, name="hang")))
+            error = str(failure_of(jobs.push(1, name="hang")))
+            assert "TimeoutError: the job has timed out" in error
+            assert error.splitlines()[-1].startswith(f"    at <lambda> ({__file__}:")
             assert [handle.result(20) for handle in jobs.push_many(range(5))] == list(range(5))
             last = jobs.push(1, name="hang")
             assert isinstance(run.exception(20), queend.WorkerStuck)
@@ -421,6 +423,78 @@ def test_a_job_behind_a_handler_that_blocks_the_loop_is_not_charged_for_its_time
     work(jobs.worker(block))
     assert [handle.result(20) for handle in handles] == [None] * 4
     assert sorted(runs) == list(range(4))
+
+
+@pytest.mark.parametrize("when", ["at once", "after its cancel"])
+def test_a_handler_that_blocks_the_loop_for_ever_ends_its_worker(jobs, when):
+    started = threading.Event()
+    release = threading.Event()
+
+    async def hang(job):
+        started.set()
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.sleep(0 if when == "at once" else 60)
+        release.wait()
+
+    async def wait(job):
+        await asyncio.sleep(60)
+
+    worker = jobs.worker({"hang": queend.Handler(hang, retries=0, timeout=0.1), None: wait}, lease_seconds=2)
+    jobs.declare(options={"retryLimit": 0})
+    others = [jobs.push(1)]
+    hung = jobs.push(1, name="hang")
+    with ThreadPoolExecutor() as pool:
+        try:
+            run = pool.submit(worker.run)
+            assert started.wait(20)
+            time.sleep(0.5)
+            others.append(jobs.push(2))
+            assert isinstance(run.exception(10), queend.WorkerStuck)
+        finally:
+            release.set()
+            worker.stop(0)
+    assert "at hang (" in str(failure_of(hung))
+    assert [other.status().state for other in others] == ["retrying"] * 2
+
+
+def test_async_work_that_ends_late_because_others_block_the_loop_is_completed(jobs, work):
+    arrived = []
+    together = asyncio.Event()
+
+    async def block(job):
+        arrived.append(job)
+        if len(arrived) == len(handles):
+            together.set()
+        await together.wait()
+        time.sleep(0.6)
+
+    handles = jobs.push_many(range(7))
+    work(jobs.worker({None: queend.Handler(block, retries=0, timeout=1)}, lease_seconds=2))
+    assert [handle.result(20) for handle in handles] == [None] * 7
+
+
+@pytest.mark.parametrize("ignores", [False, True])
+def test_a_timeout_is_stored_and_logged_with_the_place_where_the_handler_waits(jobs, work, caplog, ignores):
+    ended = threading.Event()
+
+    async def fetch():
+        with contextlib.suppress(asyncio.CancelledError if ignores else ()):
+            await asyncio.sleep(20)
+        await asyncio.sleep(2)
+        raise RuntimeError("too late to matter")
+
+    async def slow(job):
+        asyncio.current_task().add_done_callback(lambda _: ended.set())
+        await fetch()
+
+    work(jobs.worker({"slow": queend.Handler(slow, retries=0, timeout=0.1)}))
+    failure_of(handle := jobs.push(1, name="slow", id="a"))
+    heading, *frames = handle.status().error.splitlines()
+    assert heading == "TimeoutError: the job has timed out"
+    assert [frame.split()[1] for frame in frames] == ["sleep", "fetch", "slow"]
+    assert ended.wait(20)
+    logged = [record.message for record in caplog.records if record.exc_info]
+    assert logged == ["job 'a' failed (queue 'jobs', name 'slow', attempt 1)"]
 
 
 def test_a_failure_just_before_a_shutdown_is_not_charged(jobs, work):
