@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +74,26 @@ func TestAHungHandlerGivesUpItsPlaceAndTooManyEndTheWorker(t *testing.T) {
 	})
 }
 
+func TestAHandlerThatOutlastsItsLeaseKeepsItsPlaceAndItsWorker(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(3, 0)
+		d.push("", 1)
+		d.work(1, 2)
+		j := r.next(1)
+		r.intercept(func(*http.Request) bool { return true }, page(http.StatusBadGateway))
+		j = r.then(j, action{Do: "await"})
+		assert.Equal(r, j.Note, "lost")
+		r.intercept(nil, nil)
+		time.Sleep(3 * time.Second) // longer than the grace after a timeout
+		assert.Equal(r, len(r.questions), 0)
+		j.action <- action{Do: "fail"}
+		r.next(1).finish(nil)
+		d.do(command{Do: "stop"})
+	})
+}
+
 func TestAFailureDuringAShutdownIsNotCharged(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
 		r.startBroker()
@@ -100,6 +121,16 @@ func page(status int) http.HandlerFunc {
 	}
 }
 
+// gateway responds with JSON that resembles the broker's.
+func gateway(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("X-Request-Id", "7")
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
 func cutBody(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Length", "100")
 	fmt.Fprint(w, `{"success":true`)
@@ -114,14 +145,11 @@ func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
 		d.work(2, 30)
 		for i, respond := range []http.HandlerFunc{
 			http.NotFound, cutBody, page(200), page(302), page(401), page(403), page(405), page(408), page(413),
+			gateway(404, `{"error":"Not Found","code":"route_not_found"}`), gateway(401, `{"error":"Unauthorized"}`),
 		} {
-			replace := func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
-				respond(w, req)
-				return true
-			}
 			var faults []func() bool
 			for _, part := range []string{"/pop/", "/ack", "/jobs/"} {
-				faults = append(faults, r.inject(part, replace))
+				faults = append(faults, r.inject(part, replaceWith(respond)))
 			}
 			id := d.push("", i)[0]
 			r.next(i).finish(nil)
@@ -131,6 +159,30 @@ func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
 			}
 		}
 		d.do(command{Do: "stop"})
+	})
+}
+
+func TestTheEmptySuccessOfAProxyCausesNoHotLoopAndCancelsNothing(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		for i, respond := range []http.HandlerFunc{gateway(204, ""), gateway(200, `{"status":"maintenance"}`)} {
+			id := d.push("", i)[0]
+			var requests atomic.Int64
+			r.intercept(func(*http.Request) bool { return requests.Add(1) > 0 }, respond)
+			d.work(1, 30)
+			time.Sleep(time.Second)
+			assert.Assert(r, requests.Load() < 30, "%d pops in a second", requests.Load())
+
+			r.intercept(nil, nil)
+			running := r.next(i)
+			r.inject("/cancel", replaceWith(respond))
+			d.begin(command{Do: "cancel", ID: id}) // which a client may repeat
+			assert.Assert(r, receive(r, d.answers).Error != "" || r.status(id, "").CancelRequested)
+			running.finish(nil)
+			d.do(command{Do: "stop"})
+		}
 	})
 }
 

@@ -104,7 +104,7 @@ func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
 		var page client.DeadLetters
 		page, err = d.client.DeadLetters(ctx, dead, 1000, 0)
 		for _, letter := range page.Messages {
-			a.IDs = append(a.IDs, letter.TransactionID)
+			a.IDs = append(a.IDs, letter.JobID())
 		}
 	case "retryDeadLetters":
 		_, err = d.client.ReplayMany(ctx, client.BulkReplay{Filter: dead, OnlyGroup: true})
@@ -204,7 +204,7 @@ var count = []client.KVOp{{Op: client.KVIncr, Namespace: "steps", Key: "count", 
 
 func (d *goDriver) handle(ctx context.Context, m client.Message, payload any) error {
 	ctx = client.LeaseContext(ctx)
-	q := question{ID: m.TransactionID, Name: m.Name(), Text: fmt.Sprintf("%s", payload)}
+	q := question{ID: m.JobID(), Name: m.Name(), Text: fmt.Sprintf("%s", payload)}
 	if err := json.Unmarshal(m.Data, &q.Data); err != nil {
 		return err
 	}

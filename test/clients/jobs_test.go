@@ -246,3 +246,25 @@ func TestJobsAndDeadLettersAreListedRetriedAndDeleted(t *testing.T) {
 		assert.Equal(r, len(listed(command{Do: "deadLetters"})), 0)
 	})
 }
+
+func TestAJobKeepsItsIDWhenItIsRetried(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		id := d.push("", 1)[0]
+		d.work(1, 30)
+		for range 2 {
+			j := r.next(1)
+			assert.Equal(r, j.ID, id)
+			j.action <- action{Do: "fail"}
+			d.ends(id, "failed", nil)
+			assert.DeepEqual(r, d.do(command{Do: "deadLetters"}).IDs, []string{id})
+			d.do(command{Do: "retry", ID: id})
+		}
+		j := r.then(r.next(1), action{Do: "progress", Value: 50})
+		assert.DeepEqual(r, []string{j.ID, j.Note}, []string{id, "ok"})
+		j.finish("fine")
+		d.ends(id, "completed", "fine")
+	})
+}

@@ -36,6 +36,14 @@ type fault struct {
 
 type faultHandler func(w http.ResponseWriter, req *http.Request, broker http.Handler) (struck bool)
 
+// replaceWith responds in place of the broker.
+func replaceWith(respond http.HandlerFunc) faultHandler {
+	return func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
+		respond(w, req)
+		return true
+	}
+}
+
 // connect puts a proxy before each broker.
 func (r *rig) connect(brokers ...*harness.Broker) {
 	config := client.Config{Attempts: 20, HTTPClient: &http.Client{Transport: &http.Transport{}}}
@@ -82,10 +90,7 @@ func (p *proxy) begin(req *http.Request) *fault {
 	p.open[req] = true
 	p.mostOpen = max(p.mostOpen, len(p.open))
 	if p.intercepts != nil && p.intercepts(req) {
-		return &fault{handle: func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
-			p.respond(w, req)
-			return true
-		}}
+		return &fault{handle: replaceWith(p.respond)}
 	}
 	for _, f := range p.faults {
 		if !f.struck && strings.Contains(req.URL.Path, f.part) {
