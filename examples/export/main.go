@@ -90,5 +90,5 @@ func export(ctx context.Context, m client.Message, report string) error {
 			log.Print(err) // no reason to fail the job
 		}
 	}
-	return client.SetResult(ctx, map[string]string{"url": "/files/" + m.TransactionID + ".csv"})
+	return client.SetResult(ctx, map[string]string{"url": "/files/" + m.JobID() + ".csv"})
 }
