@@ -45,6 +45,7 @@ linters:
               desc: calls that differ between operating systems belong in internal/platform
         # The layers, from the bottom up. Each rule lists what its files may import from this module.
         # A trailing $ matches exactly one package. A file must satisfy every rule that names it.
+        # No entry may lie below another of its list, because depguard then misses packages.
         standalone: &layer
           list-mode: lax
           files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/client/*.go",
@@ -99,8 +100,7 @@ linters:
             "${base-path}/internal/ephemeral/**", "${base-path}/internal/inspect/**",
             "${base-path}/internal/backup/**", "${base-path}/internal/broker/**"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
-            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
-            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/state,
             queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
             queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
             queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog]
@@ -108,18 +108,16 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cluster/**"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
-            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
-            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/state,
             queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
             queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
-            queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog,
-            queend/internal/textfile, queend/internal/broker, queend/internal/cluster]
+            queend/internal/inspect, queend/internal/backup, queend/internal/textfile, queend/internal/broker,
+            queend/internal/cluster]
         api:
           <<: *layer
           files: ["!$test", "${base-path}/api/**"]
           allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
-            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
-            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/state,
             queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
             queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
             queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog, queend/internal/typo,

@@ -19,9 +19,10 @@ func RunTemporary(environ []string, stderr io.Writer) (code int) {
 		return failure
 	}
 	env := config.NewEnvironment(environ)
-	if env.Get("QUEEN_DATA_DIR")+env.Get("FILE_BUFFER_DIR") != "" || config.HasBucket(env) || config.MeansMember(environ) {
-		return report(errors.New("it cannot have QUEEN_DATA_DIR, FILE_BUFFER_DIR, a bucket or the settings of a cluster"),
-			exit.Usage)
+	if env.Get("QUEEN_DATA_DIR")+env.Get("FILE_BUFFER_DIR") != "" || config.HasBucket(env) ||
+		config.MeansMember(environ) {
+		err := errors.New("it cannot have QUEEN_DATA_DIR, FILE_BUFFER_DIR, a bucket or the settings of a cluster")
+		return report(err, exit.Usage)
 	}
 	dir, err := os.MkdirTemp("", "queend-")
 	if err != nil {

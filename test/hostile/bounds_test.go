@@ -34,7 +34,9 @@ func TestEveryRouteHasAnExpensiveCase(t *testing.T) {
 	uncovered := map[string]bool{}
 	for path, methods := range document.Paths {
 		for method := range methods {
-			uncovered[strings.ToUpper(method)+" "+path] = true
+			if !strings.HasPrefix(path, "/api/v1/test/") { // a broker with real data refuses those
+				uncovered[strings.ToUpper(method)+" "+path] = true
+			}
 		}
 	}
 	for _, c := range s.cases() {

@@ -46,7 +46,9 @@ func TestATemporaryBrokerAdvancesItsClockAndLeavesNothing(t *testing.T) {
 }
 
 func TestATemporaryBrokerRefusesRealData(t *testing.T) {
-	for _, setting := range []string{"QUEEN_DATA_DIR=", "FILE_BUFFER_DIR=", "QUEEN_OBJECT_URL=file://", "QUEEN_RAFT_TOKEN="} {
+	for _, setting := range []string{
+		"QUEEN_DATA_DIR=", "FILE_BUFFER_DIR=", "QUEEN_OBJECT_URL=file://", "QUEEN_RAFT_TOKEN=",
+	} {
 		said, err := temporaryBroker(t, setting+t.TempDir()).CombinedOutput()
 		assert.ErrorContains(t, err, "exit status 2")
 		assert.Assert(t, cmp.Contains(string(said), "it cannot have"))

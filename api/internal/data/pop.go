@@ -28,14 +28,19 @@ var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath
 	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset concurrency:integer")
 
 func popQueue(r *httpx.Request) {
-	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: asksForJobs(r), Concurrent: r.Query.Int("concurrency", 1) > 1})
+	pop(r, consume.PopRequest{
+		Queue: r.Param("queue"), Jobs: asksForJobs(r), Concurrent: r.Query.Int("concurrency", 1) > 1,
+	})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
-	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset")
+	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits),
+	popParams+" preset")
 
 func popPartition(r *httpx.Request) {
-	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: asksForJobs(r), Pinned: true, Partition: r.Param("partition")})
+	pop(r, consume.PopRequest{
+		Queue: r.Param("queue"), Jobs: asksForJobs(r), Pinned: true, Partition: r.Param("partition"),
+	})
 }
 
 func asksForJobs(r *httpx.Request) bool {

@@ -129,7 +129,8 @@ func (l *Listener) Close() error {
 }
 
 const overloaded = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n" +
-	CodeHeader + ": retry\r\nRetry-After: 1\r\nContent-Length: 47\r\n\r\n" + `{"error":"too many connections","code":"retry"}`
+	CodeHeader + ": retry\r\nRetry-After: 1\r\nContent-Length: 47\r\n\r\n" +
+	`{"error":"too many connections","code":"retry"}`
 
 // reject responds 503 and closes c. It must not block Accept: the send buffer of a new
 // TCP connection has space, but TLS would need a handshake, so it gets no response.

@@ -75,7 +75,8 @@ func (p *copiesIn) add(ev *state.Pushed) {
 		var m segment.Message
 		codec.ReadMessage(&d, &m)
 		if _, origin := header.SplitOrigin(m.Headers); !origin.ID.IsZero() {
-			p.retained = append(p.retained, storedCopy{ev.First + i, LineageOf(origin.ID.String(), p.name, string(m.TxnID))})
+			p.retained = append(p.retained,
+				storedCopy{ev.First + i, LineageOf(origin.ID.String(), p.name, string(m.TxnID))})
 		}
 	}
 }
