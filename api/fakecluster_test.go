@@ -13,7 +13,6 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster"
-	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/log"
 	"queend/test/harness"
@@ -111,7 +110,7 @@ func newMemberOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *f
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.replica.SetMaxFormat(datadir.FormatVersion)
+	m.replica.NoteUpgrade()
 	t.Cleanup(func() {
 		m.log.retire()
 		if err := m.replica.Retire(); err != nil && err != engine.ErrRetired {

@@ -35,7 +35,6 @@ type healthAnswer struct {
 		Offset     float64       `json:"offsetSeconds"`
 		LastStep   float64       `json:"lastStepSeconds,omitempty"`
 		LastStepAt httpx.Instant `json:"lastStepAt,omitempty"`
-		Unfollowed float64       `json:"unfollowedSeconds,omitempty"`
 	} `json:"clock,omitzero"`
 	Reason string              `json:"reason,omitempty"`
 	Raft   adminapi.RaftHealth `json:"raft,omitzero"`

@@ -25,7 +25,7 @@ type ConsumeOptions struct {
 	// partition, and 1 by default.
 	Batch int
 
-	// Partitions is the most partitions in one pop. The default is 1, or up to 64 on a spread queue
+	// Partitions is the most partitions in one pop. The default is 1, or up to 64 on a parallel queue
 	// or with Concurrency.
 	Partitions int
 

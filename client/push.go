@@ -49,7 +49,7 @@ type Pushed struct {
 	TimerKey  string `json:"timerKey,omitempty"`
 	DeliverAt string `json:"deliverAt,omitempty"`
 
-	// Partition is set if the broker has chosen it, which it does on a spread queue.
+	// Partition is set if the broker has chosen it, which it does for the jobs of a parallel queue.
 	Partition string `json:"partition,omitempty"`
 }
 

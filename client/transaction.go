@@ -16,7 +16,7 @@ type Transacted struct {
 	Duplicate     bool // it was dropped, because an earlier item or, in [Complete], a stored message has this id
 	DeadLetter    bool `json:"dlq"`
 
-	// Partition is set for an item whose partition the broker has chosen, which it does on a spread queue.
+	// Partition is set for an item whose partition the broker has chosen, as for a job of a parallel queue.
 	Partition string
 }
 

@@ -2,7 +2,7 @@
 // sequences of commands, including restarts and clock changes, runs them on an in-process
 // broker and on the model, and compares every response. The sequences of even seeds also use the
 // key-value store, locks, timers, riders, positions and a stream. A third of the sequences have flow policies,
-// and a third priorities and lifetimes. Some have both on spread queues. A quarter have individual acks. Whatever
+// and a third priorities and lifetimes. A quarter have individual acks. Whatever
 // is on, a pop must deliver each partition from its cursor on, in the order of the offsets. One sequence in eleven has a
 // bucket, from which a restore must give the broker's digest in the end.
 //

@@ -87,7 +87,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
 	s.Keyed, s.Windows, s.Steps = seed%2 == 0, seed%10 == 1, seed%10 == 2 || seed%10 == 3
-	s.Spread = seed%10 == 5 || seed%10 == 7
+	s.PoolNames = seed%10 == 5 || seed%10 == 7
 	s.Flow = seed%10 == 4 || seed%10 == 7 || seed%10 == 9 || seed%20 == 3
 	s.Terms = seed%3 == 0 && !s.Windows
 	s.Individual = seed%7 < 2 && !s.Windows
@@ -97,7 +97,6 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Bucket = seed%11 == 0
 	s.Offloads = s.Bucket && seed%55 != 0
 	s.Packs = seed%17 < 8 || os.Getenv("QUEEND_PACK") != ""
-	s.Pages = seed%19 < 10
 	for _, change := range changes {
 		change(&s)
 	}

@@ -12,7 +12,7 @@ import (
 var (
 	queueNames = []string{"orders.eu", "orders.us", "jobs"}
 	partNames  = []string{"", "p1", "p2"}
-	poolNames  = []string{state.DefaultPartition, "a/~", "~0", "~1", "p1"} // replace partNames with Spread
+	poolNames  = []string{state.DefaultPartition, "a/~", "~0", "~1", "p1"} // replace partNames with PoolNames
 	txnNames   = []string{"a", "b", "c", "d", "e", "f"}
 	groupNames = []string{"", "", "new", "all", "time", "conf", "confnew"}
 	errTexts   = []string{"", "", "boom", "smtp 550"}
@@ -37,10 +37,10 @@ func newGen(r *rand.Rand, h *harness) *gen {
 		Rand: r, h: h, queues: some(slices.Clone(queueNames)), parts: some(slices.Clone(partNames)),
 		groups: some(slices.Clone(groupNames)), early: r.IntN(3),
 	}
-	if h.Spread {
+	if h.PoolNames {
 		g.parts, g.early = append(some(slices.Clone(poolNames)), ""), g.early+2
 	}
-	if h.Terms && !h.Spread {
+	if h.Terms && !h.PoolNames {
 		g.queues, g.parts, g.early = g.queues[:min(len(g.queues), 2)], slices.Clone(partNames), max(g.early, 2)
 	}
 	if h.Filters {
@@ -261,7 +261,7 @@ func (g *gen) pop() op {
 	case 2:
 		c.Autopilot = !c.AutoAck && g.oneIn(2)
 	}
-	if g.h.Spread {
+	if g.h.PoolNames {
 		c.PerPartition = pick(g.Rand, 0, 0, 0, 1, 2, 10)
 	}
 	c.Sub, c.Conflation = usual(c.Group)
@@ -408,9 +408,6 @@ func (g *gen) configure() op {
 	}
 	if g.oneIn(3) {
 		o.Set = append(o.Set, state.Setting{Name: "retentionEnabled", Bool: true})
-	}
-	if g.h.Spread && !g.oneIn(8) {
-		o.Set = append(o.Set, state.Setting{Name: "spreadPartitions", Int: pick(g.Rand, int64(0), 1, 2, 3, 5, 5, 70)})
 	}
 	if g.h.Terms && !g.oneIn(8) {
 		o.Set = append(o.Set, g.termSettings()...)

@@ -33,7 +33,7 @@ type setup struct {
 	Keyed           bool // the sequence has rows, locks, timers, riders and stream cycles too
 	Windows         bool // most of its commands are those of two stream runners
 	Steps           bool // the system clock is set now and then
-	Spread          bool // most queues are spread queues; not with Keyed, because a timer reports no partition
+	PoolNames       bool // partitions have the names of pools, and pops limit what each gives
 	Flow            bool // groups have flow policies
 	Terms           bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
@@ -43,7 +43,6 @@ type setup struct {
 	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
 	Erases          bool // partitions are erased now and then
 	Packs           bool // every eligible partition is packed at once
-	Pages           bool // checkpoints copy packed partitions, however few they are
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -121,9 +120,6 @@ func (h *harness) open() error {
 	h.b = b
 	h.b.Offloader.Eager = h.Offloads
 	h.b.Offloader.State.PackEagerly = h.Packs
-	if h.Pages {
-		h.b.Offloader.PageThreshold = 1
-	}
 	h.m.forgetLosses()
 	h.m.forgetRunners()
 	h.m.recallDeliveries()

@@ -27,7 +27,6 @@ type jobOptions struct {
 	retryLimit, maxDeliveries  int64
 	backoff, delayed           int64
 	retention, keepCompleted   int64
-	spread                     int64
 	priorities                 bool
 	lifetimes, filesExpired    bool
 	switches, limits, receives bool // the sequence has such commands

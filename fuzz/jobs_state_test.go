@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"queend"
 	"queend/internal/engine"
@@ -18,9 +17,6 @@ import (
 // The commands and checks of the sequences that follow single jobs (J1 to J9).
 
 func (j *modelJob) ref() job.Ref {
-	if strings.HasPrefix(j.id, "dlq:") && poolMember.MatchString(j.partition) { // its id has not chosen that
-		return job.Ref{Partition: j.partition, ID: []byte(j.id)}
-	}
 	return job.Ref{Partition: j.pool, ID: []byte(j.id)}
 }
 

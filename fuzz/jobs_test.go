@@ -200,7 +200,7 @@ func (r *jobRun) create() {
 	r.jobOptions = jobOptions{
 		retryLimit: r.number(0, 1, 3, 20), maxDeliveries: r.number(0, 0, 0, 2), backoff: r.number(0, 2, 3600),
 		delayed: r.number(0, 0, 0, 3), retention: r.number(0, 0, 20), keepCompleted: r.number(0, 1),
-		spread: r.number(0, 0, 3), lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
+		lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
 		switches: r.oneIn(3), limits: r.oneIn(2), receives: r.oneIn(2), priorities: r.oneIn(2),
 	}
 	if r.h.Jobs {
@@ -219,7 +219,6 @@ func (r *jobRun) create() {
 		{Name: "retentionEnabled", Bool: true},
 		{Name: "retentionSeconds", Int: r.retention},
 		{Name: "completedRetentionSeconds", Int: r.keepCompleted},
-		{Name: "spreadPartitions", Int: r.spread},
 		{Name: "dedupWindowSeconds", Int: 30 * 86400},
 		{Name: "maxRunSeconds", Int: r.maxRun},
 		{Name: "resultRetentionSeconds", Int: r.keepResults},

@@ -356,11 +356,8 @@ func (m *model) mayGo(p *mPart) bool {
 }
 
 func (m *model) idleTime(q *mQueue) int64 {
-	switch {
-	case q.opts.PartitionIdleSeconds > 0:
+	if q.opts.PartitionIdleSeconds > 0 {
 		return q.opts.PartitionIdleSeconds * second
-	case q.opts.SpreadPartitions > 0:
-		return 15 * state.Minute
 	}
 	return m.rules.CleanupDays * state.Day
 }

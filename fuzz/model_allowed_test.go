@@ -67,7 +67,7 @@ func (m *model) withOverestimates(c *popCall, gps []groupPartition, offers []off
 		if i := slices.IndexFunc(offers, func(o offer) bool { return o.groupPartition == l }); i >= 0 && !offers[i].mayBePutBack() {
 			deliverable = len(offers[i].offs)
 		}
-		if estimate := c.mostFrom(l.p, m.estimate(l)); estimate > deliverable || m.mayBeIsolated(l) {
+		if estimate := c.mostOf(m.estimate(l)); estimate > deliverable || m.mayBeIsolated(l) {
 			taken = append(slices.DeleteFunc(taken, func(u use) bool { return u.groupPartition == l }), use{l, estimate})
 		}
 	}

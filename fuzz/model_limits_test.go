@@ -118,3 +118,12 @@ func (h *harness) followExpiry(q *mQueue) error {
 	}
 	return nil
 }
+
+// backlogIsUnsure reports whether a group starts in the middle of a partition and has not popped it yet.
+// The broker may then count all of it as backlog.
+func (m *model) backlogIsUnsure(p *mPart) bool {
+	return slices.ContainsFunc(m.poppedGroups(p.q), func(g *mGroup) bool {
+		seed := g.seedOn(p)
+		return p.cursors[g] == nil && p.created < seed && seed <= p.lastTime()
+	})
+}

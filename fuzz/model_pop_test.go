@@ -232,8 +232,7 @@ func (m *model) isUnsure(group string) bool {
 	return false
 }
 
-// limits returns a call's batch size and partition limit. wide says that the group conflates or that its
-// queue is a spread queue (R71, FL9).
+// limits returns a call's batch size and partition limit. wide says that the group conflates (R71).
 func (c *popCall) limits(wide bool) (batch, partitions int) {
 	batch, partitions = 200, 1
 	if c.Batch != 0 {
@@ -486,3 +485,6 @@ func (m *model) giveBack(all []claimed, lease queend.ID) {
 		c.g.set(c.p, back, now)
 	}
 }
+
+// mostOf returns how many of the n messages of a partition a pop may take (FL8).
+func (c *popCall) mostOf(n int) int { return min(n, cmp.Or(c.PerPartition, n)) }

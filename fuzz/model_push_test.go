@@ -71,7 +71,6 @@ func (m *model) push(items []pushItem, producer *string) []mPushed {
 		}
 		out[i] = mPushed{status: produce.PushQueued, msg: msg}
 	}
-	m.orderNewPartitions(items, now)
 	return out
 }
 

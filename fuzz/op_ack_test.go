@@ -162,9 +162,6 @@ func (o txnOp) run(h *harness) error {
 	} else if err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
-	if err := h.m.placeParts(parts, got.Results); err != nil {
-		return fmt.Errorf("transaction: %w", err)
-	}
 	want := h.m.transaction(parts, required, o.Producer, riders)
 	if got.Success != (want.reason == "") || got.Reason != want.reason {
 		return fmt.Errorf("transaction: success %v, reason %q (%s), want reason %q", got.Success, got.Reason, got.Error, want.reason)

@@ -58,7 +58,7 @@ func (g *gen) outlive() op {
 // terms makes a command that changes the options for terms, or spools messages.
 func (g *gen) terms() op {
 	change := configureOp{Queue: pick(g.Rand, g.queues...), Merge: true, Set: g.termSettings()}
-	if g.h.Spread || g.oneIn(2) { // the drain does not report the partitions that it chooses
+	if g.oneIn(2) {
 		return change
 	}
 	return spoolOp{g.push().(pushOp), change}

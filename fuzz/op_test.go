@@ -113,24 +113,19 @@ func (o pushOp) run(h *harness) error {
 	if h.m.refusesTerms(o.Items, nil) {
 		return wantRefusal("push", err, engine.CodeBadRequest)
 	}
-	var chosen []string
-	for i := range got {
-		chosen = append(chosen, got[i].Partition)
-	}
-	placed, wrong := h.m.place(o.Items, chosen)
-	if wrong != nil {
-		return fmt.Errorf("push: %w", wrong)
-	}
-	if h.m.rejects(placed, true) {
+	if h.m.rejects(o.Items, true) {
 		return wantRefusal("push", err, engine.CodeQueueFull)
 	}
 	if err != nil {
 		return fmt.Errorf("push: %w", err)
 	}
-	want := h.m.push(placed, o.Producer)
+	want := h.m.push(o.Items, o.Producer)
 	for i := range want {
 		if err := want[i].matches(h.m, &got[i], o.Items[i].Queue); err != nil {
 			return fmt.Errorf("push item %d: %w", i, err)
+		}
+		if got[i].Partition != "" {
+			return fmt.Errorf("push item %d: an ordered queue has chosen the partition %q", i, got[i].Partition)
 		}
 	}
 	return nil
@@ -226,12 +221,12 @@ func (h *harness) legal(c *popCall, res *consume.PopResult) (offers []offer, cla
 	gps := h.m.prepare(c)
 	offers = h.m.offers(gps)
 	for i, o := range offers {
-		offers[i].offs = o.offs[:c.mostFrom(o.p, len(o.offs))]
+		offers[i].offs = o.offs[:c.mostOf(len(o.offs))]
 	}
 	if claims, err = split(offers, res.Messages); err != nil {
 		return nil, nil, err
 	}
-	wide := len(gps) > 0 && !c.Discovery && (gps[0].g.conflation || gps[0].g.q.opts.SpreadPartitions > 0)
+	wide := len(gps) > 0 && !c.Discovery && gps[0].g.conflation
 	batch, partitions := c.limits(wide)
 	if res.Autopilot != nil {
 		batch, partitions = res.Autopilot.Batch, res.Autopilot.Partitions

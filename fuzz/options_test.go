@@ -65,8 +65,6 @@ func setOption(o *state.Options, s state.Setting) {
 		o.DropOldest = s.Text == "dropOldest"
 	case "deadLetterRetentionSeconds":
 		number(&o.DeadLetterRetentionSeconds, 0)
-	case "spreadPartitions":
-		number(&o.SpreadPartitions, 0)
 	case "offloadAfterSeconds":
 		number(&o.OffloadAfterSeconds, 0)
 	case "partitionIdleSeconds":

@@ -91,7 +91,7 @@ func (p *parkedPop) filling(m *model) bool {
 	}
 	o := m.offer(groupPartition{g, part})
 	n := len(o.offs) + len(o.heads) // heads at their delivery limit count until they are filed
-	return n > 0 && n < p.call.mostFrom(part, batch)
+	return n > 0 && n < p.call.mostOf(batch)
 }
 
 // settle waits for the parked pops that must respond, and checks that the others keep waiting.

@@ -206,7 +206,9 @@ var seedsThatFoundSomething = []uint64{
 
 func TestSeedsThatFoundSomething(t *testing.T) {
 	for _, seed := range seedsThatFoundSomething {
-		check(t, seed, 60, func(s *setup) { s.Keyed, s.Spread, s.Flow, s.Terms, s.Individual = false, false, false, false, false })
+		check(t, seed, 60, func(s *setup) {
+			s.Keyed, s.PoolNames, s.Flow, s.Terms, s.Individual = false, false, false, false, false
+		})
 	}
 }
 
@@ -275,14 +277,6 @@ func TestFL37_APopMayLeaveAPartitionWhoseHeadsItPassesBesideAnotherPop(t *testin
 		push("p0", pushItem{}, pushItem{}, pushItem{Priority: 1, TTL: 1}),
 		push("p1", pushItem{Priority: 5, TTL: 1}, pushItem{Priority: 5, TTL: 1}, pushItem{}), waiting(1, 2, 20_000),
 		push("p2", pushItem{TTL: 1}, pushItem{Priority: 9}, pushItem{}), waiting(10, 64, 1000), advanceOp{65_000})
-}
-
-func TestFL7_ADuplicateFromBeforeTheSpreadingOrdersNewPartitions(t *testing.T) {
-	s := onDisk
-	s.Spread = true
-	old, sameHash := pushItem{Queue: "q", Part: "a/~", Txn: "f"}, pushItem{Queue: "q", Part: "a/~", Txn: "e"}
-	agrees(t, s, pushOp{Items: []pushItem{old}}, options(number("spreadPartitions", 3)),
-		pushOp{Items: []pushItem{old, {Queue: "q", Part: "a/~"}, sameHash}})
 }
 
 func TestR9_ARetryDelayEndsWithAMessageThatWasDroppedUnderTheLease(t *testing.T) {

@@ -206,11 +206,6 @@ const maxFreeRecs = 1 << 16
 
 // write appends a group, and syncs it in SyncAlways mode.
 func (l *Log) write(g *group) error {
-	if l.c.BeforeWrite != nil {
-		if err := l.c.BeforeWrite(); err != nil {
-			return err
-		}
-	}
 	before := l.writer.bytes
 	if err := l.writer.write(g.first, l.synced, g.recs); err != nil {
 		return err

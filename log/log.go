@@ -66,10 +66,6 @@ type Config struct {
 	// error, Open fails.
 	Check func() error
 
-	// BeforeWrite, if set, is called before each group is written, by one goroutine at a time. An
-	// error stops the log like a failed write.
-	BeforeWrite func() error
-
 	// OnFail is called once, on its own goroutine, when a write or sync fails. The process must
 	// then stop, because memory is ahead of the disk.
 	OnFail func(error)

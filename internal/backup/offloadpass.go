@@ -27,9 +27,6 @@ func (svc *Offloader) offloads(q *state.Queue) bool {
 
 // passAll does the passes that are due.
 func (svc *Offloader) passAll(now int64) (failed error) {
-	if svc.RequireFormat(state.FormatSteady) != nil {
-		return nil // then no queue has the option
-	}
 	longest := longestInterval
 	if svc.DiskIsTight() {
 		longest = tightInterval

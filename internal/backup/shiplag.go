@@ -85,7 +85,7 @@ func (svc *Shipper) firstWriteAfter(lsn queend.LSN) (wall int64, err error) {
 	err = svc.store.ReadLog(span, func(_ queend.LSN, raw []byte) bool {
 		var rec []byte
 		var timestamp int64
-		rec, _, invalid = state.WithoutLocal(raw)
+		rec, invalid = state.WithoutLocal(raw)
 		if invalid == nil {
 			timestamp, invalid = state.RecordTimestamp(rec)
 		}

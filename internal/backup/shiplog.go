@@ -241,17 +241,18 @@ func (svc *Shipper) encode(h timeline.Header, last queend.LSN) (_ timeline.Heade
 	var invalid error
 	var first, latest int64
 	err = svc.store.ReadLog(log.Span{First: h.First, Last: last}, func(lsn queend.LSN, raw []byte) bool {
-		rec, format, err := state.WithoutLocal(raw)
+		rec, err := state.WithoutLocal(raw)
 		if err == nil {
 			latest, err = state.RecordTimestamp(rec)
 		}
 		first, invalid = cmp.Or(first, latest), err
-		h.Last, h.Format = lsn, max(h.Format, uint16(format))
+		h.Last = lsn
 		return err == nil && w.Add(rec)
 	})
 	if err = cmp.Or(err, invalid); err != nil {
 		return h, nil, err
 	}
+	h.Format = uint16(svc.Format())
 	h.FirstTime, h.LastTime = svc.State.Clock.Wall(first), svc.State.Clock.Wall(latest)
 	data, err = w.Finish(h)
 	return h, data, err

@@ -148,7 +148,7 @@ func (svc *Shipper) compare(ctx context.Context, object *timeline.Log) error {
 	for _, from := range []queend.LSN{object.First, object.Last} {
 		same := true
 		err = svc.store.ReadLog(log.Span{First: from, Last: object.Last}, func(lsn queend.LSN, raw []byte) bool {
-			rec, _, err := state.WithoutLocal(raw)
+			rec, err := state.WithoutLocal(raw)
 			same = err == nil && bytes.Equal(rec, records[lsn-object.First])
 			return same
 		})

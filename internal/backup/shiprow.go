@@ -56,10 +56,7 @@ func setRow(s *state.State, rec *state.Record, key state.Key, value any) error {
 
 // commit commits the events that plan adds to a record, given the present row and the LSN of the record.
 func (svc *Shipper) commit(job engine.Job, plan func(rec *state.Record, r row, lsn queend.LSN) error) error {
-	err := svc.RequireFormat(state.FormatKeyed)
-	if err != nil {
-		return err
-	}
+	var err error
 	svc.LockedFor(job, func() {
 		var r row
 		rec := svc.Begin()

@@ -33,7 +33,6 @@ type Broker struct {
 	Losses      *retention.LossCounter
 	retention   *retention.Service
 	capacity    *retention.Capacity
-	spread      *produce.Pools
 	Producer    *produce.Service
 	DeadLetters *deadletter.Service
 	Consumer    *consume.Service
@@ -77,8 +76,7 @@ func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	b.Losses = retention.NewLossCounter(e)
 	b.retention = retention.New(e, b.Store, b.Losses)
 	b.capacity = retention.NewCapacity(e, b.Store, b.delivery, b.Losses)
-	b.spread = produce.NewPools(e)
-	b.Producer = produce.New(e, b.Store, b.Traffic, b.capacity, b.spread)
+	b.Producer = produce.New(e, b.Store, b.Traffic, b.capacity)
 	b.DeadLetters = deadletter.New(e, b.Store, scanner, b.Producer)
 	b.capacity.FileExpired = b.DeadLetters.FileExpiredJob
 	b.Consumer = consume.New(e, b.Store, b.Traffic, b.delivery, b.Producer, b.DeadLetters)

@@ -68,6 +68,6 @@ func TestAKeptBucketIsRestored(t *testing.T) {
 	want, err := os.ReadFile(contents)
 	r.must(err)
 	kept := restorable(strings.Split(strings.TrimSpace(string(want)), "\n"))
-	missing, surplus := compareInventories(kept, restorable(r.startOn(dir).inventory()))
+	missing, surplus := compareInventories(migrated(kept), restorable(r.startOn(dir).inventory()))
 	assert.Assert(t, len(missing)+len(surplus) == 0, "missing %q, surplus %q", missing, surplus)
 }

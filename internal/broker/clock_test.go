@@ -199,10 +199,8 @@ func TestA18_APendingInstantMovesWithTheClockAndADelayDoesNot(t *testing.T) {
 	c.pushDelayed("whole", produce.Delay{Micros: c.wall() + state.Hour, Absolute: true})
 	c.later(state.Millisecond) // so that the delay would end on a whole millisecond too
 	c.pushDelayed("delayed", produce.Delay{Micros: state.Hour})
-	c.wantFormat("4")
 	c.pushDelayed("exact", produce.Delay{Micros: c.wall() + state.Hour + 7, Absolute: true})
 	c.restartWith(0)
-	c.wantFormat("5")
 
 	c.set(-state.Hour)
 	c.run(state.Hour)
@@ -265,7 +263,6 @@ func TestA18_AStepIsLoggedAndASmallDifferenceIsNone(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.push("a")
 	c.set(400 * state.Millisecond)
-	c.wantFormat("1")
 	c.set(-state.Hour)
 	assert.Assert(t, cmp.Contains(c.logged.String(), `level=WARN msg="clock: the system clock was set`))
 	assert.Assert(t, cmp.Contains(c.logged.String(), "step=-1h0m0s"))

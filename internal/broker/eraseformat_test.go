@@ -41,7 +41,7 @@ func TestTheErasuresInTheSampleOfFormat6AreStillReadAndFinished(t *testing.T) {
 	assert.Equal(t, len(live(verified(t, dir))), 0)
 	r := formatRig(t, dir)
 	var ids []int64
-	for row := range r.b.Engine.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace},
+	for row := range r.b.Engine.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: "\x00erasure"},
 		"") {
 		id, err := strconv.ParseInt(row.Name, 10, 64)
 		r.must(err)

@@ -6,7 +6,6 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
@@ -33,17 +32,6 @@ func inMemoryAndOnDisk(t *testing.T, test func(r *rig, settle func())) {
 		r := newRig(t)
 		test(r, r.reopen)
 	})
-}
-
-func TestFL42_TheFirstLifetimeRaisesTheFormat(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	for _, terms := range []produce.Terms{{Priority: 5}, shortLived} { // the queue ignores the first
-		r.pushWith(terms, "p", "")
-		format, err := datadir.ReadFormat(r.cfg.Dir)
-		r.must(err)
-		assert.Equal(t, format == state.FormatSteady, terms == shortLived, "format %d", format)
-	}
 }
 
 func TestFL43_NoClaimDeliversAnExpiredMessage(t *testing.T) {

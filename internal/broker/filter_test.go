@@ -13,7 +13,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
@@ -36,38 +35,18 @@ func (r *rig) filteredOut() (n uint64) {
 	return n
 }
 
-func TestG2_TheFirstFilterRaisesTheFormat(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.push("a")
-	format := func() int {
-		format, err := datadir.ReadFormat(r.cfg.Dir)
-		r.must(err)
-		return format
-	}
-	_, err := r.b.Consumer.Pop(t.Context(),
-		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
-	r.wantCode(err, engine.CodeBadWhere)
-	assert.Assert(t, format() < state.FormatSteady)
-	r.matching(1).want("a")
-	assert.Equal(t, format(), state.FormatSteady)
-}
-
 func TestG2_APopMakesARoundedFilterExact(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.push("a")
-	pop := func(filter string, wantFormat int) error {
+	pop := func(filter string) error {
 		_, refused := r.b.Consumer.Pop(t.Context(),
 			consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: filter})
-		format, err := datadir.ReadFormat(r.cfg.Dir)
-		r.must(err)
-		assert.Equal(t, format, wantFormat)
 		return refused
 	}
-	r.must(pop("data = 1.2345678901234568e18", state.FormatSteady))
-	r.must(pop("data = 1234567890123456789", state.FormatJobs))
-	r.wantCode(pop("data = 1234567890123456790", state.FormatJobs), engine.CodeWhereMismatch)
+	r.must(pop("data = 1.2345678901234568e18"))
+	r.must(pop("data = 1234567890123456789"))
+	r.wantCode(pop("data = 1234567890123456790"), engine.CodeWhereMismatch)
 }
 
 func TestG7_AnAckOfAMessageThatDoesNotMatchChangesNothing(t *testing.T) {
@@ -300,9 +279,10 @@ func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 
 func TestG6_PartitionsWithoutAMatchLeaveRoomForOthers(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
-		r.options(func(o *state.Options) { o.SpreadPartitions, o.DedupWindowSeconds = 100, 0 })
 		for i := range 10 {
-			r.pushTo("q", "", append(series(fmt.Sprint("x", i, "-"), 9), fmt.Sprint("a", i))...)
+			for _, id := range append(series(fmt.Sprint("x", i, "-"), 9), fmt.Sprint("a", i)) {
+				r.pushTo("q", id, id)
+			}
 		}
 		settle()
 		r.matching(4).want("a0 a1 a2 a3")

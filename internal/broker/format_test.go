@@ -112,8 +112,6 @@ func (r *rig) inventory() []string {
 	lines = append(lines, notesInventory(s)...)
 	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
-	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
-	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
 		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
@@ -186,9 +184,21 @@ func compareInventories(want, got []string) (missing, surplus []string) {
 	return missing, surplus
 }
 
+// migrated returns the inventory of a sample as it is after a start, which makes its spread queues parallel (P11).
+func migrated(stored []string) []string {
+	lines := slices.Clone(stored)
+	for _, line := range stored {
+		if queue, number, is := strings.Cut(line, " spreadPartitions="); is && number != "0" {
+			lines = slices.DeleteFunc(lines, func(l string) bool { return strings.HasPrefix(l, queue+" delivery=") })
+			lines = append(lines, queue+" delivery=true")
+		}
+	}
+	return lines
+}
+
 func (r *rig) wantInventory(when string, want []string) {
 	r.Helper()
-	if missing, surplus := compareInventories(want, r.inventory()); len(missing)+len(surplus) > 0 {
+	if missing, surplus := compareInventories(migrated(want), r.inventory()); len(missing)+len(surplus) > 0 {
 		r.Fatalf("%s: missing:\n%s\nsurplus:\n%s", when, strings.Join(missing, "\n"), strings.Join(surplus, "\n"))
 	}
 }
@@ -417,6 +427,9 @@ func opensWhole(t *testing.T, path string) {
 	}
 	r := formatRig(t, dir)
 	r.wantInventory("opened", want)
+	if format, err := datadir.ReadFormat(dir); err != nil || format != datadir.FormatVersion {
+		t.Errorf("a start leaves format %d: %v", format, err)
+	}
 	if got := r.tracesOf(r.part("p").UUID.String(), "b"); len(got) != 1 || string(got[0].Data) != `{"step":2}` || got[0].Queue != "q" {
 		t.Errorf("traces of b: %+v", got)
 	}

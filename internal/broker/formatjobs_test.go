@@ -138,7 +138,7 @@ func TestTheJobsInTheSampleOfFormat6KeepTheirStates(t *testing.T) {
 func (r *rig) populatePages() {
 	r.flushed()
 	e := r.b.Engine
-	e.PageThreshold, e.State.PackEagerly = 1, true
+	e.State.PackEagerly = true
 	e.Pack()
 	e.State.PackEagerly = false
 }

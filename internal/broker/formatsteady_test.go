@@ -95,9 +95,9 @@ func TestTheFiltersInTheSampleOfFormat5StillWork(t *testing.T) {
 	}
 }
 
-// populateJobs makes a spread queue with a flow policy, and messages, a timer and a dead letter with terms.
+// populateJobs makes a parallel queue with a flow policy, and messages, a timer and a dead letter with terms.
 func (r *rig) populateJobs(queue string) {
-	r.settings(queue, "spreadPartitions=10", "priorities=true", "onExpiry=deadLetter")
+	r.settings(queue, "delivery=parallel", "priorities=true", "onExpiry=deadLetter")
 	job := func(pool, id string, priority int32) produce.PushItem {
 		return produce.PushItem{Queue: queue, Partition: pool, TxnID: []byte(id), Payload: []byte("1"), Terms: produce.Terms{Priority: priority, TTLSeconds: 3600}}
 	}

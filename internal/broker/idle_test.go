@@ -84,7 +84,6 @@ func (r *rig) storePosition(p consume.Position) {
 
 func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 	r := newIdleRig(t)
-	r.wantFormat("6")
 	r.finishIn("q", "p")
 	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "late", "new" })
 	r.leftAfter(59*state.Second, "p")
@@ -95,7 +94,6 @@ func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 	for _, group := range []string{"g", "late"} {
 		assert.Equal(t, r.popAs(group, 9).want("a").Messages[0].Offset, queend.Offset(1))
 	}
-	r.wantFormat("7")
 }
 
 // wantGroupStates checks the states of the groups of q, in the order of their names, and that their diagnoses agree.
@@ -151,15 +149,13 @@ func TestR94_TheRecordOfDeliveriesIsWrittenOnceAndGoesWithItsGroup(t *testing.T)
 
 func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 	for _, c := range []struct {
-		queue, option, partition, format string
-		stays                            int64
+		queue, option, partition string
+		stays                    int64
 	}{
-		{"plain", "leaseTime=9", "p", "1", 30 * state.Day},
-		{"orders.fifo", "leaseTime=9", "p", "1", 30 * state.Day},
-		{"named", "spreadPartitions=9", "p", "5", 30 * state.Day},
-		{"spread", "spreadPartitions=9", "~0", "5", 15 * state.Minute},
-		{"parallel", "delivery=parallel", "acme/~", "6", 15 * state.Minute},
-		{"long.fifo", "partitionIdleSeconds=8640000", "p", "6", 100 * state.Day},
+		{"plain", "leaseTime=9", "p", 30 * state.Day},
+		{"orders.fifo", "leaseTime=9", "p", 30 * state.Day},
+		{"parallel", "delivery=parallel", "acme/~", 15 * state.Minute},
+		{"long.fifo", "partitionIdleSeconds=8640000", "p", 100 * state.Day},
 	} {
 		t.Run(c.queue, func(t *testing.T) {
 			r := newRig(t, func(c *engine.Config) { c.TxnWindowSeconds = 1 })
@@ -167,10 +163,8 @@ func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 			r.finishIn(c.queue, c.partition)
 			r.idleFor(c.stays - state.Second)
 			assert.Equal(t, r.partitionsLeft(c.queue), c.partition)
-			r.wantFormat(c.format)
 			r.idleFor(c.stays / 2)
 			assert.Equal(t, r.partitionsLeft(c.queue), "")
-			r.wantFormat(max(c.format, "4")) // a row records that the group has consumed
 		})
 	}
 }
@@ -426,15 +420,11 @@ func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
 }
 
 func TestR94_AReaderThatHasAlsoPoppedGetsNoShortTime(t *testing.T) {
-	for _, option := range []string{"spreadPartitions=9", "delivery=parallel"} {
-		t.Run(option, func(t *testing.T) {
-			r := newIdleRig(t, "partitionIdleSeconds=0", option)
-			r.finishIn("q", "p")
-			r.storePosition(consume.Position{Group: "g", Partition: "p", Offset: 1})
-			r.leftAfter(29*state.Day, "p")
-			r.leftAfter(4*state.Day, "")
-		})
-	}
+	r := newIdleRig(t, "partitionIdleSeconds=0", "delivery=parallel")
+	r.finishIn("q", "p")
+	r.storePosition(consume.Position{Group: "g", Partition: "p", Offset: 1})
+	r.leftAfter(29*state.Day, "p")
+	r.leftAfter(4*state.Day, "")
 }
 
 func TestR94_AFIFOQueueGetsTheShortTimeFromTheSQSAPI(t *testing.T) {

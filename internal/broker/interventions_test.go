@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,32 +21,6 @@ func (r *rig) resume(queue, group string) {
 	r.Helper()
 	_, err := r.b.Admin.Resume(r.Context(), state.DefaultTenant, queue, group)
 	r.must(err)
-}
-
-func (r *rig) wantFormat(want string) {
-	r.Helper()
-	settled(r.T, r.b)
-	text, err := os.ReadFile(filepath.Join(r.cfg.Dir, "FORMAT"))
-	if r.must(err); string(text) != "queend "+want+"\n" {
-		r.Fatalf("FORMAT has %q, want format %s", text, want)
-	}
-}
-
-func TestADirectoryKeepsFormat1UntilAFeatureNeedsFormat2(t *testing.T) {
-	r := formatRig(t, filepath.Join(t.TempDir(), "data"))
-	r.populate(func(string) {})
-	_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "audit", Partition: "p", DeadLetter: true})
-	r.must(err)
-	_, err = r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
-	r.must(err)
-	r.resume("q", "audit")
-	r.reopen()
-	r.wantFormat("1")
-	r.pause("q", "audit", 0)
-	r.wantFormat("2")
-	r.reopen()
-	r.settings("later", "leaseTime=1")
-	r.wantFormat("2")
 }
 
 func TestA11_APauseAndItsEndSurviveEveryKindOfCheckpoint(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
-	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -42,7 +42,7 @@ func (r *rig) wantPlaces(want string, items ...produce.PushItem) {
 }
 
 func TestP1_AJobGoesToThePartitionOfItsPriority(t *testing.T) {
-	r := newPoolRig(t, "spreadPartitions=10")
+	r := newPoolRig(t)
 	r.wantPlaces("Default@0 Default@1 ~p5@0", poolItem("", "a", 0), poolItem("~", "", 0), poolItem("Default", "b", 5))
 	r.wantPlaces("x/~@0 x/~p9@0", poolItem("x/~", "a", 0), poolItem("x/~", "b", 9))
 	r.wantPlaces("~p2@0 @0 @0", poolItem("~p5", "c", 2), poolItem("~17", "d", 2), poolItem("p", "a", 2))
@@ -96,34 +96,6 @@ func TestP6_DelayedAndSpooledJobsAreComparedInTheirPool(t *testing.T) {
 	r.pop(10).want("b c a")
 }
 
-func TestP11_NoSwitchMissesADuplicate(t *testing.T) {
-	r := newRig(t)
-	r.pushJobs(poolItem("", "a", 0), poolItem("~", "tilde", 0))
-	r.settings("q", "spreadPartitions=100")
-	r.pushJobs(poolItem("", "b", 0))
-	r.settings("q", "delivery=parallel")
-	r.settings("q", "priorities=true")
-	r.wantPlaces("=Default@0 =~@0 ="+hashedTo("b", 100)+"@0 ~p1@0",
-		poolItem("", "a", 1), poolItem("~", "tilde", 1), poolItem("", "b", 1), poolItem("", "c", 1))
-	for _, spread := range []string{"spreadPartitions=100", "spreadPartitions=0"} {
-		r.settings("q", "delivery=ordered", spread)
-		r.wantPlaces("=@0 =~p1@0", poolItem("", "a", 0), poolItem("", "c", 0))
-	}
-}
-
-func TestP1_AReplayJoinsItsPoolWithItsPriority(t *testing.T) {
-	r := newRig(t)
-	r.settings("q", "spreadPartitions=1", "priorities=true")
-	r.pushJobs(poolItem("", "urgent", 5), poolItem("", "bulk", 0))
-	r.pop(1).ack("urgent=dlq")
-	r.settings("q", "delivery=parallel", "priorities=true")
-	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID,
-		deadletter.ReplayTarget{}, nil)
-	r.must(err)
-	assert.Equal(t, out.Partition, "~p5")
-	r.pop(1).want(string(out.Push.TxnID))
-}
-
 func TestP10_SentOptionsOverruleThePreset(t *testing.T) {
 	r := newRig(t)
 	c := admin.Configure{
@@ -135,7 +107,7 @@ func TestP10_SentOptionsOverruleThePreset(t *testing.T) {
 	assert.Assert(t, slices.Contains(out.Changed, "delivery") && !slices.Contains(out.Changed, "retryLimit"))
 	assert.Equal(t, len(out.Warnings), 0)
 
-	c.Settings = []state.Setting{{Name: "spreadPartitions", Int: 5}, {Name: "ackMode", Text: "cumulative"}}
+	c.Settings = []state.Setting{{Name: "retryScope", Text: "partition"}, {Name: "ackMode", Text: "cumulative"}}
 	out, err = r.b.Admin.Configure(t.Context(), c)
 	r.must(err)
 	assert.Equal(t, len(out.Warnings), 2)
@@ -143,4 +115,87 @@ func TestP10_SentOptionsOverruleThePreset(t *testing.T) {
 	c.Preset = "job"
 	_, err = r.b.Admin.Configure(t.Context(), c)
 	assert.ErrorContains(t, err, `preset must be "jobs", got "job"`)
+}
+
+// jobsFor returns an item of q for each transaction id. An empty id is left to the broker.
+func jobsFor(part string, ids ...string) (items []produce.PushItem) {
+	for _, id := range ids {
+		items = append(items, produce.PushItem{Queue: "q", Partition: part, TxnID: []byte(id), Payload: []byte("1")})
+	}
+	return items
+}
+
+// unnamedJobs returns n items of q without a transaction id.
+func unnamedJobs(part string, n int) []produce.PushItem { return jobsFor(part, make([]string, n)...) }
+
+func (r *rig) pushJobs(items ...produce.PushItem) []produce.PushResult {
+	r.Helper()
+	results, err := r.storeEitherWay(items)
+	r.must(err)
+	return results
+}
+
+// popFrom claims from one partition for a group.
+func (r *rig) popFrom(group, part string) *popped {
+	r.Helper()
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = group, true, part })}
+}
+
+// from checks the partitions of the popped messages, in sorted order.
+func (p *popped) from(want string) {
+	p.r.Helper()
+	var got []string
+	for i := range p.Messages {
+		got = append(got, p.Messages[i].Partition)
+	}
+	slices.Sort(got)
+	assert.Equal(p.r.T, strings.Join(got, " "), want)
+}
+
+// longestPool leaves room for one more character on the queue q.
+var longestPool = strings.Repeat("x", state.MaxNameBytes-3) + "~"
+
+func TestP1_TheDeadLetterOfATimerGetsNoNameThatIsTooLong(t *testing.T) {
+	r := newRig(t, func(c *engine.Config) { c.TimersMaxAttempts = 1 })
+	r.settings("q", "delivery=parallel", "priorities=true")
+	op := timerOp("a", state.Second)
+	op.Partition, op.Terms.Priority = longestPool, 1
+	r.applyTimers(op)
+	r.fireAfter(state.Second)
+	assert.Equal(t, r.page().Letters[0].Partition, longestPool)
+}
+
+func TestFL8_PerPartitionLimitsAPopOnEveryQueue(t *testing.T) {
+	for _, onDisk := range []bool{false, true} {
+		r := newRig(t)
+		for _, part := range []string{"a", "b", "c"} {
+			r.pushTo("q", part, series(part, 5)...)
+		}
+		if onDisk {
+			r.flushed()
+			r.reopen()
+		}
+		res := r.popReq(func(q *consume.PopRequest) { q.Batch, q.PerPartition = 5, 2 })
+		assert.Equal(t, sortedIDs(res.Messages), "a0 a1 b0 b1 c0")
+	}
+}
+
+func TestFL8_APopWaitsOnlyForMessagesThatItMayTake(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *state.Options) { o.MinPopWaitTime = 1000 })
+	for _, part := range []string{"a", "b", "c"} {
+		r.pushJobs(unnamedJobs(part, 4)...)
+	}
+	req := parked
+	req.Batch, req.AutoAck, req.Partitions, req.PerPartition = 10, true, 10, 1
+	waiting := r.newPoll(req)
+	_, done, err := waiting.next()
+	assert.Assert(t, err == nil && !done, "three messages do not fill a batch of ten")
+	r.pass(1001 * state.Millisecond)
+	waiting.finish().from("a b c")
+
+	req.Partitions = 2
+	res, done, err := r.newPoll(req).next()
+	assert.Assert(t, err == nil && done, "the pop waits although it has all that it may take")
+	assert.Equal(t, len(res.Messages), 2)
 }

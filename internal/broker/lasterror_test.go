@@ -107,27 +107,11 @@ func TestA5_TheLastErrorOfAnEncryptedMessageIsEncrypted(t *testing.T) {
 	}
 }
 
-func TestOnlyAnErrorOfAMessageThatIsRetriedNeedsFormat5(t *testing.T) {
-	r := newRig(t)
-	r.options(func(o *state.Options) { o.MaxDeliveries, o.RedeliveryDelayMaxMS = 2, 5 })
-	r.push("a", "b", "c", "d")
-	r.pop(1).ack("a=failed")
-	r.pop(1).ack("a=retry")
-	r.pop(1).ack("a=dlq:bad")
-	r.pop(1).ack("b=completed:odd")
-	r.skipToDeadLetters()
-	r.wantFormat("1")
-	r.pop(1).ack("d=failed:bad")
-	r.wantFormat("5")
-}
-
 func TestA2_JitterLengthensADelayByUpToItsShare(t *testing.T) {
 	for _, answer := range []string{"failed", "retry~10000"} {
 		r := newRig(t)
 		r.options(func(o *state.Options) { o.RedeliveryDelayMS, o.MaxMessages = 10_000, 100 })
-		r.wantFormat("2")
 		r.options(func(o *state.Options) { o.RedeliveryJitterPercent = 50 })
-		r.wantFormat("5")
 		r.reopen()
 		for _, name := range series("p", 50) {
 			r.pushTo("q", name, "a")

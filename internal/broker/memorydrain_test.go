@@ -233,7 +233,7 @@ func TestAcknowledgedMessagesMakeProgressInAnExhaustedMemory(t *testing.T) {
 }
 
 func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
-	for _, option := range []string{"delivery=ordered", "delivery=parallel", "spreadPartitions=9"} {
+	for _, option := range []string{"delivery=ordered", "delivery=parallel"} {
 		t.Run(option, func(t *testing.T) {
 			m := newMemoryRig(t)
 			m.settings("q", option)

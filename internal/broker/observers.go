@@ -12,7 +12,6 @@ type observers struct{ b *Broker }
 func (o observers) QueueChanging(q *state.Queue) {
 	o.b.delivery.QueueChanging(q)
 	o.b.capacity.QueueChanging(q)
-	o.b.spread.QueueChanging(q)
 	o.b.Timers.BacklogChanging(q)
 }
 
@@ -21,7 +20,6 @@ func (o observers) QueueChanged(q *state.Queue) {
 	o.b.delivery.QueueChanged(q)
 	o.b.retention.OptionsChanged(q)
 	o.b.capacity.QueueChanged(q)
-	o.b.spread.QueueChanged(q)
 	o.b.Consumer.Timeouts.QueueChanged(q)
 }
 
@@ -37,7 +35,6 @@ func (o observers) PartitionChanging(p *state.Partition) {
 	traffic.NoteChange(p.Queue)
 	o.b.retention.PartitionChanging(p)
 	o.b.capacity.PartitionChanging(p)
-	o.b.spread.PartitionChanging(p)
 	o.b.Timers.BacklogChanging(p.Queue)
 }
 
@@ -86,7 +83,6 @@ func (o observers) groupsChanged(q *state.Queue) {
 	traffic.NoteChange(q)
 	o.b.retention.GroupsChanged(q)
 	o.b.capacity.GroupsChanged(q)
-	o.b.spread.GroupsChanged(q)
 	o.b.Jobs.Watches.GroupsChanged(q)
 	o.b.Timers.BacklogChanging(q)
 }

@@ -91,7 +91,6 @@ func (b *Broker) restore() {
 	b.Store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
-	b.spread.Restore()
 	b.Timers.Restore()
 	b.Engine.State.Observer = observers{b}
 	b.Engine.CheckDisk()
@@ -103,6 +102,7 @@ func (b *Broker) restore() {
 func (b *Broker) startPlanning() {
 	b.Engine.NoteClockStep(engine.JobReplica)
 	b.recordProtections()
+	b.Admin.MigrateSpreadQueues()
 	b.Streams.Start()
 	EphemeralOf(b).Load()
 	b.Telemetry.InitTraces()

@@ -56,12 +56,11 @@ func (r *rig) finishOrders() []string {
 	return names
 }
 
-// packAll packs all partitions of q, and lets checkpoints copy them.
+// packAll packs all partitions of q.
 func (r *rig) packAll() {
 	r.Helper()
 	r.flushed()
 	r.pass(10 * state.Second)
-	r.b.Engine.PageThreshold = 1
 	r.b.Engine.Pack()
 	r.wantAllPacked()
 }
@@ -258,7 +257,6 @@ func TestACheckpointWithPagesIsDumpedVerifiedAndBackedUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.finishOrders()
-	r.wantFormat("6")
 	r.checkpointed(true)
 	kinds := dumped(t, checkpointsWithPages(t, r.cfg.Dir)[0].Path)
 	assert.Assert(t, kinds["partition"] == packedOrders && kinds["damage"] == 0, "%v", kinds)
@@ -289,5 +287,5 @@ func TestABaseWithPagesIsRestoredFromTheBucket(t *testing.T) {
 	r.pushTo("q", names[0], "later")
 	m := r.moment()
 	r.ship()
-	r.restores(m).wantFormat("6")
+	r.restores(m)
 }

@@ -298,20 +298,6 @@ func TestNoAckOvertakesOrderedMessagesAfterASwitchBackP11(t *testing.T) {
 	r.pop(9).want("a b")
 }
 
-func TestRetriesShareThePopsWithTheBacklogOfASpreadQueueP4(t *testing.T) {
-	r := newRig(t)
-	r.settings("q", "spreadPartitions=10000")
-	r.pushTo("q", "", series("j", 300)...)
-	r.settings("q", "delivery=parallel")
-	got := r.pop(1)
-	for attempt := 2; got.Messages[0].Attempt == attempt-1; attempt++ {
-		assert.Assert(t, attempt < 1000, "the retries starve the backlog")
-		got.settleJobs("retry")
-		got = r.pop(1)
-		assert.Assert(t, attempt > 2 || got.Messages[0].Attempt == 2)
-	}
-}
-
 func TestRetentionRemovesManyOpenJobsInStepsP9(t *testing.T) {
 	const n = 3 * state.SpanStep
 	r := newParallelRig(t, series("j", n), "redeliveryJitterPercent=50", "maxWaitTimeSeconds=100")
@@ -338,18 +324,6 @@ func TestOnlyALiveCumulativeLeaseCompletesOtherJobsP11(t *testing.T) {
 		r.pass(61 * state.Second)
 		r.pop(2).want("a")
 	}
-}
-
-func TestRetriesOfASpreadBacklogKeepTheirOrderP4(t *testing.T) {
-	r := newRig(t)
-	r.settings("q", "spreadPartitions=10000")
-	r.pushTo("q", "", "a", "b", "c", "d", "e")
-	r.settings("q", "delivery=parallel")
-	for _, item := range r.pop(3).want("a b c").itemsFor("retry") {
-		r.ackItems("", []consume.AckItem{item})
-		r.pass(state.Second)
-	}
-	r.pop(4).want("a b c d")
 }
 
 func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {

@@ -37,10 +37,8 @@ func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
 
 	set(consume.Position{Queue: "q", Partition: "p", Group: "g", Offset: far.Offset})
 	want(far)
-	r.wantFormat("1")
 	set(consume.Position{Queue: "q", Partition: "new", Group: "g", Offset: 1, Metadata: "m"})
 	want(far, noted)
-	r.wantFormat("4")
 	r.flushed()
 	r.checkpointed(true)
 	want(far, noted)

@@ -67,7 +67,6 @@ func TestAReceiptCompletesOneMessageAndCountsAreKeptForEach(t *testing.T) {
 	r.push("a", "b", "c", "d", "e")
 	began := r.now
 	r.receive(3, 10).counts("1 1 1").settles(false, "b b", consume.ReceiptApplied, consume.ReceiptDone)
-	r.wantFormat("5")
 	r.reopen()
 	r.pass(11 * state.Second)
 	r.receive(1, 0).want("a").counts("2")

@@ -86,9 +86,9 @@ func (r *Replica) Backlogged() bool { return r.Engine.TailOver() > 0 }
 // SetIDWindow sets the cluster's value of Config.TxnWindowSeconds. It may be called at any time.
 func (r *Replica) SetIDWindow(seconds int64) { r.Engine.Replica.IDWindowSeconds.Store(seconds) }
 
-// SetMaxFormat sets the latest data format that every member of the cluster can read (CL25). It may
-// be called at any time.
-func (r *Replica) SetMaxFormat(format int) { r.Engine.Replica.MaxFormat.Store(int32(format)) }
+// NoteUpgrade lets the broker write the latest data format, which every member can read (CL25). It may be called at
+// any time.
+func (r *Replica) NoteUpgrade() { r.Engine.Replica.Upgraded.Store(true) }
 
 // SetWall bounds the wall time of the majority minus Config.Now, in microseconds. The broker follows
 // that time. It may be called at any time.

@@ -13,7 +13,6 @@ import (
 	"queend/internal/queue/admin"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
-	"queend/internal/timer"
 )
 
 // sendKeyed sends an item to q for each "partition/key", with the key as its transaction id.
@@ -152,37 +151,4 @@ func TestKeysAreFoundInEveryGenerationAfterARestart(t *testing.T) {
 		r.reopen()
 	}
 	assert.Assert(t, r.sent("p/early")[0].ID != early.ID)
-}
-
-func TestAttributesInAPayloadRaiseTheFormat(t *testing.T) {
-	r := newRig(t)
-	r.annotate(map[string]string{"a": "1"})
-	for _, step := range [][2]string{{`{"sqs.text":"true"}`, "5"}, {`{"sqs.packed":"true"}`, "6"}} {
-		items := []produce.PushItem{{Payload: []byte("1"), Headers: []byte(step[0])}}
-		_, err := r.b.Producer.Send(r.Context(),
-			&produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: items})
-		r.must(err)
-		r.wantFormat(step[1])
-	}
-}
-
-func TestImportedAttributesInAPayloadRaiseTheFormat(t *testing.T) {
-	item := produce.PushItem{Queue: "q", Payload: []byte("1"), Headers: []byte(`{"sqs.packed":"true"}`)}
-	r := newRig(t)
-	messages := []admin.ImportMessage{{PushItem: item}}
-	_, _, err := r.b.Admin.ImportMessages(r.Context(),
-		admin.MessageImport{Tenant: state.DefaultTenant, Messages: messages})
-	r.must(err)
-	r.wantFormat("6")
-
-	r = newRig(t)
-	r.pushTo("q", "p", "m")
-	letters := []admin.ImportLetter{{TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers}}
-	_, err = r.b.Admin.Import(r.Context(), admin.Import{Tenant: state.DefaultTenant, Queue: "q", Letters: letters})
-	r.must(err)
-	r.wantFormat("6")
-
-	r = newRig(t)
-	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers})
-	r.wantFormat("6")
 }

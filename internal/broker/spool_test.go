@@ -128,20 +128,6 @@ func TestDamagedPushesOfTheSpoolAreSetAsideAndHoldUpNoOther(t *testing.T) {
 	}
 }
 
-// Version 0.4.0 would open a single node of an earlier format, and never drain its spool queue.
-func TestTheSpoolOfASingleNodeNeedsFormat7(t *testing.T) {
-	r := newRig(t)
-	r.maintenance(true)
-	r.wantFormat("1")
-	r.spoolTo("q", "p", "a")
-	r.wantFormat("7")
-
-	s := newOldSpool(t, state.SpoolPosition{})
-	s.putFile(1, spoolFile("a"))
-	s.open()
-	s.wantFormat("7")
-}
-
 func TestTheContinuousBackupHasTheSpool(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")

@@ -166,7 +166,7 @@ func TestST46_ARunnersBatchEndsWithAFullSecondUnlessItIsRedelivered(t *testing.T
 	items := make([]produce.PushItem, 1200)
 	for i := range items {
 		items[i] = produce.PushItem{Queue: "q", TxnID: fmt.Append(nil, i), Payload: []byte("1")}
-		produce.SetClientsID(&items[i], queend.ID{0: ^byte(i >> 8), 1: ^byte(i)})
+		produce.SetID(&items[i], queend.ID{0: ^byte(i >> 8), 1: ^byte(i)})
 	}
 	r.pushItems(items)
 	for _, want := range []int{1000, 1200} {

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
-	"gotest.tools/v3/poll"
 
 	"queend/client"
 	"queend/internal/cli/exit"
@@ -204,7 +203,7 @@ func TestAnImportKeepsAnnotationsAndSkipsNothingBeforeAMark(t *testing.T) {
 func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
 	t.Parallel()
 	from, to := newTestBroker(t), newTestBroker(t)
-	from.do("queue configure q -create spreadPartitions=10 dedupWindowSeconds=0")
+	from.do("queue configure q -create delivery=parallel dedupWindowSeconds=0")
 	const spaced, lines = `{"payload":null, "n": 1}`, "[1,\r\n 2]"
 	for path, body := range map[string]string{
 		"/api/v1/push":     `{"items":[{"queue":"q","payload":` + spaced + `},{"queue":"q","payload":` + lines + `}]}`,
@@ -231,35 +230,16 @@ func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
 	to.contains(to.do("export"), `"dedupWindowSeconds":0`)
 }
 
-func TestAQueueIsSpreadBeforeItsTimersAreImported(t *testing.T) {
+func TestAnImportMakesASpreadQueueParallelUnlessItNeedsAnOrder(t *testing.T) {
 	t.Parallel()
-	to := newTestBroker(t)
-	stdout, stderr := to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10,"retentionEnabled":true},"first":true}`+"\n"+
-		`{"kind":"message","queue":"q","partition":"Default","payload":"stored"}`+"\n"+
-		`{"kind":"timer","queue":"q","key":"k","transactionId":"t","payload":"fired","deliverAt":"2020-01-01T00:00:00Z"}`, "import")
-	to.contains(stdout+stderr, "1 message queued", "1 timer", "it is cut off")
-	poll.WaitOn(t, func(poll.LogT) poll.Result {
-		if strings.Count(to.do("export"), `"kind":"message"`) < 2 {
-			return poll.Continue("the timer has not fired")
-		}
-		return poll.Success()
-	})
-	partitions := map[any]string{}
-	export := to.do("export")
-	for _, line := range to.lines(export) {
-		partitions[line["payload"]] = fmt.Sprint(line["partition"])
+	for queue, isParallel := range map[string]bool{"q": true, "q.fifo": false} {
+		to := newTestBroker(t)
+		_, stderr := to.run(exit.Failure, fmt.Sprintf(
+			`{"kind":"queue","queue":%[1]q,"options":{"spreadPartitions":10},"first":true}`+"\n"+
+				`{"kind":"message","queue":%[1]q,"partition":"~3","payload":"stored"}`, queue), "import")
+		to.contains(stderr, "it is cut off")
+		export := to.do("export")
+		to.contains(export, `"partition":"~3"`)
+		assert.Equal(t, strings.Contains(export, `"delivery":"parallel"`), isParallel, export)
 	}
-	assert.Equal(t, partitions["stored"], "Default")
-	assert.Assert(t, strings.HasPrefix(partitions["fired"], "~"), export)
-	to.contains(export, `"spreadPartitions":10`, `"retentionEnabled":false`)
-}
-
-// The timers of an earlier import may fire at any time. Their ids are found again only in the partitions that spreading gives them.
-func TestAnImportKeepsAQueueSpread(t *testing.T) {
-	t.Parallel()
-	to := newTestBroker(t)
-	_, stderr := to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10},"first":true}`+"\n"+
-		`{"kind":"message","queue":"q","partition":"~3","payload":"stored"}`, "import")
-	to.contains(stderr, "it is cut off")
-	to.contains(to.do("export"), `"spreadPartitions":10`, `"partition":"~3"`)
 }

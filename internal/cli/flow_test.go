@@ -102,20 +102,6 @@ func TestWhySaysUntilWhenAKeyIsHeldByItsRate(t *testing.T) {
 	s.contains(s.do("group show g q -state rate_limited"), "rate_limited")
 }
 
-func TestLimitsForKeysOnASpreadQueueNeedASeparator(t *testing.T) {
-	t.Parallel()
-	s := withBacklog(t)
-	warns := func(flags string) bool {
-		return strings.Contains(s.stderrOf(exit.OK, strings.Fields("group flow g q "+flags)...), "each job is its own key")
-	}
-	assert.Assert(t, !warns("-key-rate 1"))
-	s.do("queue configure q spreadPartitions=100 -yes")
-	assert.Assert(t, warns("-key-rate 2"))
-	assert.Assert(t, !warns("-key-rate 0 -rate 5"))
-	assert.Assert(t, warns("-key-concurrency 1"))
-	assert.Assert(t, !warns("-key-separator /"))
-}
-
 func TestResumingAGroupMentionsItsPausedKeys(t *testing.T) {
 	t.Parallel()
 	s := withBacklog(t)

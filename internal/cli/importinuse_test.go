@@ -361,7 +361,7 @@ func TestAMessageKeepsItsFirstIDThroughImportsAndAReplay(t *testing.T) {
 func TestUndoingADeletionRunsARepeatedJobOnce(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)
-	s.do("queue configure q -create spreadPartitions=10000")
+	s.do("queue configure q -create delivery=parallel")
 	s.do("push q -id before 1")
 	export := s.do("export")
 	s.do("queue delete q -yes")
@@ -373,12 +373,11 @@ func TestUndoingADeletionRunsARepeatedJobOnce(t *testing.T) {
 	assert.Equal(t, s.drain("g"), "1 2")
 }
 
-func TestAnImportKeepsAnIDThatWasUsedBeforeAndAfterTheSpreading(t *testing.T) {
+func TestAnImportKeepsAnIDThatWasUsedInAPoolAndInItsNumberedPartition(t *testing.T) {
 	t.Parallel()
 	from, to := newTestBroker(t), newTestBroker(t)
 	from.do("push q -id a 1")
 	from.do("push q -id a -partition ~0 1")
-	from.do("queue configure q spreadPartitions=1")
 	for range 2 {
 		to.importLines(from.do("export"))
 	}

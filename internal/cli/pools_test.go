@@ -14,9 +14,9 @@ import (
 func withPool(t *testing.T) *testBroker {
 	t.Parallel()
 	s := newTestBroker(t)
-	s.do("queue configure q -create spreadPartitions=4 priorities=true")
+	s.do("queue configure q -create priorities=true")
 	s.drain("g")
-	s.do("push q -id one 1")
+	s.do("push q -id one -partition ~2 1")
 	s.do("queue configure q delivery=parallel")
 	s.do("push q -id two -priority 5 2")
 	s.do("push q -id three -partition a/~ 3")
@@ -81,18 +81,14 @@ func TestASkipOfAPoolNamesItsPartitions(t *testing.T) {
 
 func TestAnImportKeepsAnIDThatANumberedPartitionSharesWithItsPool(t *testing.T) {
 	t.Parallel()
-	for _, options := range [][2]string{
-		{"spreadPartitions=0", "spreadPartitions=4"}, {"spreadPartitions=4", "delivery=parallel"},
-	} {
-		from, to := newTestBroker(t), newTestBroker(t)
-		for _, option := range options {
-			from.do("queue configure q -create dedupWindowSeconds=0 " + option)
-			from.do("push q -id m 1")
-		}
-		from.do("queue configure q dedupWindowSeconds=3600")
-		to.importLines(from.do("export"))
-		assert.Equal(t, to.drain("g"), "1 1")
-	}
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.do("queue configure q -create dedupWindowSeconds=0")
+	from.do("push q -id m -partition ~2 1")
+	from.do("queue configure q delivery=parallel")
+	from.do("push q -id m 1")
+	from.do("queue configure q dedupWindowSeconds=3600")
+	to.importLines(from.do("export"))
+	assert.Equal(t, to.drain("g"), "1 1")
 }
 
 func TestTheKeysOfAGroupCountJobs(t *testing.T) {

@@ -65,11 +65,16 @@ func (ch *changes) setMembers(next membership) {
 }
 
 // proposeIfDue proposes the changes that a leader makes by itself, and reports whether it has
-// proposed one. It brings the shared settings in line with its own, and takes the next step for a
-// learner that has caught up.
+// proposed one. It brings the cluster version and the shared settings in line with its own, and takes
+// the next step for a learner that has caught up.
 func (ch *changes) proposeIfDue() (proposed bool) {
 	if !ch.allowed() {
 		return false
+	}
+	if ch.members.Version < minVersion {
+		next := ch.members
+		next.Version = minVersion
+		return ch.peers.tooOld() == 0 && ch.propose(raftpb.ConfChangeUpdateNode, ch.self, next) == nil
 	}
 	if ch.hasClusterKey() && !ch.settingsAreOwn() {
 		next := ch.members

@@ -21,9 +21,6 @@ type wallClock struct {
 // unknownLead bounds the lead of a clock of which nothing is known.
 const unknownLead = int64(1) << 61
 
-// steadyVersion is the first cluster version that logs steps of the clock.
-const steadyVersion = 3
-
 // majority returns a lead that the wall clocks of a majority have reached, and one that they have
 // not passed.
 func (w *wallClock) majority() (least, most int64) {
@@ -79,7 +76,7 @@ func (w *wallClock) takeOverTime(clock broker.Clock) (wall int64, known bool) {
 	if lead == -unknownLead {
 		return 0, false
 	}
-	if w.steadyLead != nil && w.members.Version >= steadyVersion {
+	if w.steadyLead != nil {
 		if expected := *w.steadyLead + clock.Status().Offset; lead-expected > 2*engine.StepTolerance {
 			lead = expected
 		}

@@ -47,6 +47,9 @@ var ErrSetup = errors.New("refused")
 // what its members write (CL25).
 const MaxVersion = datadir.MaxClusterVersion
 
+// minVersion is the lowest cluster version at which this program serves. Its leader raises a lower one by itself.
+const minVersion = MaxVersion - 1
+
 // Raft's timing. An election begins after one to two seconds without a leader.
 const (
 	tickInterval   = 100 * time.Millisecond

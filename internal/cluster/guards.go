@@ -35,7 +35,8 @@ func (g *guards) mayCampaign() bool {
 	if g.damaged && g.since(g.leaderAt) < cautionTime {
 		return false
 	}
-	return g.tenure != nil && !g.tenure.retired() && !g.handover.leaving && g.hasClusterKey() && !g.hung()
+	isLoaded := g.tenure != nil && !g.tenure.retired()
+	return isLoaded && !g.handover.leaving && g.hasClusterKey() && !g.hung() && g.peers.tooOld() == 0
 }
 
 func (g *guards) silent() bool { return g.leads() && g.silentTerm == g.term }
@@ -171,6 +172,9 @@ func (g *guards) whyNotServing() string {
 		return "the leader is giving up the lead"
 	case !g.hasClusterKey():
 		return whyOtherKey
+	case g.peers.tooOld() != 0:
+		return fmt.Sprintf("member %d runs a program that is too old to work with this one: upgrade it",
+			g.peers.tooOld())
 	case !g.members.Formed && !g.config.AllowFewerVoters:
 		return fmt.Sprintf("the cluster has %d of the %d voters that it needs: add members with \"queend cluster join\", "+
 			"or set QUEEN_RAFT_ALLOW_FEWER_VOTERS=true", len(g.members.voters()), minVoters)

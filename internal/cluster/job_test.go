@@ -43,11 +43,8 @@ func queryOf(id string, waitMS int64) job.Query {
 	return job.Query{Scope: jobScope, Jobs: []job.Ref{{ID: []byte(id)}}, WaitMS: waitMS}
 }
 
-func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
-	c := startCluster(t, func(c testCluster) {
-		_, _, err := initAt(c[0].config.Broker, c[0].address, 3)
-		assert.NilError(t, err)
-	})
+func TestResultsProgressAndCancelsOutliveTheirLeaderJ2(t *testing.T) {
+	c := startCluster(t, nil)
 	leader, b := c.leader()
 	ctx, tenant := t.Context(), state.DefaultTenant
 	wantState := func(id string, want job.State) {
@@ -76,32 +73,13 @@ func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
 		assert.NilError(t, errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil,
 			consume.Riders{})))
 	}
-	items := startJob(t, b, "early")
-	for i, err := range use("early", items) {
-		assert.Equal(t, refusalCode(err), engine.CodeClusterVersion, "request %d: %v", i, err)
-	}
-	wantState("early", "running")
-	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", withResult(items))))
-	wantState("early", "done")
-	step(withResult(startJob(t, b, "step")))
-	wantState("step", "done")
-	items = startJob(t, b, "across")
-	c.awaitEqualDigests()
-	for _, m := range c {
-		assert.Assert(t, m.backupFormat() < "queend 6\n")
-	}
-
-	eventually(t, "the version is raised", func() bool { return leader.Upgrade(ctx) == nil })
-	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", items)))
 	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", startJob(t, b, "plain"))))
-	items = startJob(t, b, "late")
+	items := startJob(t, b, "late")
 	assert.NilError(t, errors.Join(use("late", items)...))
 	step(withResult(items))
 	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", items)))
 	c.awaitEqualDigests()
 	for range 2 {
-		wantState("early", "done")
-		wantState("across", "done")
 		wantState("plain", "completed")
 		wantState("late", "completed")
 		leader.stop()

@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"errors"
 	"testing"
 
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
-	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
@@ -36,25 +34,10 @@ func skipNext(t *testing.T, b *broker.Broker, partition string) string {
 	return page.Letters[0].LastError
 }
 
-func TestALastErrorWaitsForTheUpgradeAndThenOutlivesItsLeader(t *testing.T) {
-	c := startCluster(t, func(c testCluster) {
-		_, _, err := initAt(c[0].config.Broker, c[0].address, 2)
-		assert.NilError(t, err)
-	})
+func TestALastErrorOutlivesItsLeader(t *testing.T) {
+	c := startCluster(t, nil)
 	leader, b := c.leader()
-	setJitter := func() error {
-		settings := []state.Setting{{Name: "redeliveryJitterPercent", Int: 10}}
-		_, err := b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings})
-		return err
-	}
 	push(t, b, 0, 1)
-	assert.Equal(t, skipNext(t, b, failNext(t, b)), "")
-	var refusal *engine.Refusal
-	assert.Assert(t, errors.As(setJitter(), &refusal) && refusal.Code == engine.CodeClusterVersion)
-
-	eventually(t, "the version is raised", func() bool { return leader.Upgrade(t.Context()) == nil })
-	assert.NilError(t, setJitter())
-	push(t, b, 1, 2)
 	partition := failNext(t, b)
 	leader.stop()
 	_, b = c.leader()

@@ -162,3 +162,16 @@ func (ps *peers) compareDigests(id uint64, own, other broker.PeriodicDigest) {
 		ps.logger.Error("cluster: another member has a different state after the same records", "id", id, "lsn", own.LSN)
 	}
 }
+
+// tooOld returns a member that can be reached and could not read what this one would write as the leader, or 0 (CL25).
+func (ps *peers) tooOld() uint64 {
+	if ps.members.Version >= minVersion {
+		return 0
+	}
+	for _, m := range ps.members.others(ps.self) {
+		if p := ps.of(m.ID); ps.reachable(p) && p.MaxVersion < minVersion {
+			return m.ID
+		}
+	}
+	return 0
+}

@@ -355,14 +355,11 @@ func (p *simProcess) beginBackupRound() {
 // explainsBackupFailure reports whether the simulation has caused an error of the backup. A fork has no such cause.
 func (p *simProcess) explainsBackupFailure(err error) bool {
 	b, round := p.sim.bucket, p.seen.round
-	refusal, refused := errors.AsType[*engine.Refusal](err)
 	switch {
 	case b == nil:
 		return false
 	case p.explainsOffloadFailure(err), p.wasMisled(err.Error()):
 		return true
-	case refused:
-		return refusal.Code == engine.CodeClusterVersion && p.seen.members.Version == 1
 	case strings.Contains(err.Error(), "the log was interrupted while the base was uploaded"):
 		return len(b.ends) > round.periods
 	case strings.Contains(err.Error(), "the base has let go of files"):

@@ -12,7 +12,6 @@ import (
 	"queend"
 	"queend/internal/backup/timeline"
 	"queend/internal/engine"
-	"queend/test/faultystore"
 )
 
 const simDay = 24 * time.Hour
@@ -310,28 +309,5 @@ func TestScriptedForcedRecoveryBeginsANewTimelineOS7(t *testing.T) {
 			s.require(err == nil, "recovering: %v", err)
 			s.refound(m, id)
 		})
-	})
-}
-
-func TestScriptedClusterOfVersion1SaysWhyItCannotShipCL25(t *testing.T) {
-	simulate(t, simScriptSeed, func(s *sim) {
-		s.bucket = newSimBucket(faultystore.New())
-		s.discardAll()
-		m := s.newMember(s.newAddress())
-		id, _, err := initAt(m.config(&simProcess{simMember: m}).Broker, m.address, 1)
-		s.require(err == nil, "founding: %v", err)
-		s.refound(m, id)
-		s.mustPush(s.leader())
-		s.runFor(2 * time.Second)
-		status := s.leader().serving().replica.Shipper.Status()
-		s.require(strings.Contains(status.Error, "queend cluster upgrade"), "the status is %+v", status)
-		s.require(len(s.bucket.Keys()) == 0, "the bucket has %v", s.bucket.Keys())
-
-		c := s.leader().process.core
-		s.await(time.Second, "the version is raised", func() bool {
-			done, err := c.changes.pursue(c.term, upgrade)
-			return done && err == nil
-		})
-		s.auditBackup(math.MaxInt)
 	})
 }

@@ -19,7 +19,6 @@ import (
 type simCauses struct {
 	commit uint64            // the last entry that a leader has committed
 	lsn    queend.LSN        // the last record that a member has found committed
-	locked queend.LSN        // a record by which a lock has been taken, which needs a later data format
 	terms  map[uint64]uint64 // of the entries that members have applied, by index
 	cores  map[uint64]*core  // the last one of each member, also after its end
 }

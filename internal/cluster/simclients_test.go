@@ -137,7 +137,6 @@ func (s *sim) startClients() (stop func()) {
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
-		every(600*time.Millisecond, s.useSpreadQueue)
 		every(300*time.Millisecond, s.workUnderLimits)
 		every(600*time.Millisecond, s.changeSidePolicy)
 		every(200*time.Millisecond, s.useTerms)
@@ -309,35 +308,6 @@ func (s *sim) useSideQueue() {
 		item := produce.PushItem{Queue: queue, Partition: simPick(s, simOrders).name, TxnID: []byte{'a' + byte(s.random.IntN(26))}, Payload: simPayload("side")}
 		s.request("push", func(ctx context.Context, b *simBroker) error {
 			_, err := b.replica.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{item})
-			return err
-		})
-	}
-}
-
-// useSpreadQueue pushes or completes jobs on a spread queue. Like the side queues, it is not in the ledger.
-// A new leader must choose partitions from the backlogs that it has seen as a follower.
-func (s *sim) useSpreadQueue() {
-	const queue = "spread"
-	tenant := state.DefaultTenant
-	switch n := s.random.IntN(10); {
-	case n < 2:
-		s.configure(queue, state.Setting{Name: "spreadPartitions", Int: 2 + s.random.Int64N(3)})
-	case n < 6:
-		s.request("pop and ack jobs", func(ctx context.Context, b *simBroker) error {
-			res, err := b.replica.Consumer.Pop(ctx,
-				consume.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
-			if err == nil && len(res.Messages) > 0 {
-				_, err = b.replica.Consumer.Ack(ctx, tenant, "", simAckItems(res, res.Messages, consume.Completed))
-			}
-			return err
-		})
-	default:
-		job := produce.PushItem{Queue: queue, Payload: simPayload("job")}
-		s.request("push jobs", func(ctx context.Context, b *simBroker) error {
-			results, err := b.replica.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{job, job})
-			if err == nil && results[0].Partition != "" {
-				s.reach("jobs spread")
-			}
 			return err
 		})
 	}

@@ -50,13 +50,15 @@ func (p *simProcess) checkFiles() {
 		newest := chain.Newest()
 		s.check(newest.Durable <= s.causes.lsn, "CL10: %v has named a checkpoint before record %d is committed", p, newest.Durable)
 		s.check(newest.Serial <= uint64(journalEnd), "CL10: %v has named a checkpoint before its cut is in the journal", p)
-		if first := s.causes.locked; first != 0 && newest.LSN >= first {
-			format, err := datadir.ReadFormat(dir.Path)
-			s.check(err == nil && format >= state.FormatKeyed, "CL25: %v has a checkpoint with a lock, but format %d (%v)", p, format, err)
-		}
-		if s.savesPages() {
-			p.checkPages(dir, newest)
-		}
+		format, err := datadir.ReadFormat(dir.Path)
+		s.check(err == nil && format == datadir.FormatVersion, "CL25: %v has format %d (%v)", p, format, err)
+		_, err = datadir.ReadCheckpoint(newest.Path, func(entry []byte) error {
+			if entry[0] == state.KindPageSnapshot {
+				s.reach("checkpoints with pages")
+			}
+			return nil
+		})
+		s.checkNoError(err, "reading a checkpoint")
 		covered = min(covered, newest.LSN)
 	}
 	if len(found.Chains) <= 2 { // a third is about to be deleted

@@ -32,9 +32,6 @@ func (s *sim) lock(send simSender, op kv.LockOp) (token int64, until time.Durati
 	outcome := send(string(op.Kind), func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(op.TTLSeconds)
 		results, err = b.replica.Locks.Run(ctx, state.DefaultTenant, []kv.LockOp{op})
-		if err == nil && results[0].OK && s.causes.locked == 0 {
-			s.causes.locked = b.stream.Durable()
-		}
 		return err
 	})
 	if outcome != simDone || !results[0].OK {

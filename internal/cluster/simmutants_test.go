@@ -110,8 +110,6 @@ var simMutants = []simMutant{
 	{"CL23 trust the end mark after a power cut", []simEdit{{simMarkFile, `m.Boot != "" && m.Boot == l.machine.Boot`, "true"}}},
 	{"CL23 trust the end mark of a copy", []simEdit{{simMarkFile, "< stampDelay", "< 1<<62"}}},
 	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!g.cautious && !log.Whole()", "!log.Whole()"}}},
-	{"CL25 write a checkpoint before its format", []simEdit{{"../store/checkpoint.go",
-		"s.raiseReplicaFormat(s.checkpoints.writer); err", "error(nil); err"}}},
 	{"CL27 lead with another key", []simEdit{{"shared.go", `return sh.members.KeyFingerprint == "" ||`, "return true ||"}}},
 	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case f.hung():", "case false:"}}},
 	{"CL28 one full disk refuses pushes", []simEdit{{"room.go", "roomy < rm.members.majority() ||", "roomy >= 0 ||"}}},

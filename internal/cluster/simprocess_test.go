@@ -78,9 +78,6 @@ func (p *simProcess) currentBroker() *simBroker {
 		t.replica.Broker.Offloader.Eager = p.sim.bucket != nil && p.sim.bucket.eager
 		svc := t.replica.Broker.Offloader
 		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
-		if p.sim.savesPages() {
-			svc.Locked(func() { svc.PageThreshold = 1 })
-		}
 	}
 	return p.broker
 }

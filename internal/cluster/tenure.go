@@ -7,7 +7,6 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/datadir"
 )
 
 // keeper loads, feeds, promotes and retires the broker, and passes its records on to Raft.
@@ -43,7 +42,9 @@ func (t *tenure) retired() bool { return t.stream.Err() != nil }
 // adopt gives the broker the settings that all members share.
 func (t *tenure) adopt(members membership) {
 	t.replica.SetIDWindow(members.idWindow())
-	t.replica.SetMaxFormat(datadir.MaxClusterFormat(members.Version))
+	if members.Version == MaxVersion {
+		t.replica.NoteUpgrade()
+	}
 }
 
 // load opens the broker of a replica directory. It does not use the core's lock.
@@ -137,7 +138,7 @@ func (k *keeper) startApply(t *tenure, through queend.LSN) {
 // whole log, up to an entry of this term, so that no record of an earlier broker can follow (CL4).
 func (k *keeper) startTakeOver(t *tenure) {
 	wall, known := k.clock.takeOverTime(t.replica.Clock())
-	if !known || !k.committedWholeLog() || !k.settingsAreOwn() {
+	if !known || !k.committedWholeLog() || !k.settingsAreOwn() || k.members.Version < minVersion {
 		return
 	}
 	t.term, t.moved = k.term, t.stream.Last()

@@ -20,9 +20,8 @@ type timekeeper struct {
 	read int64        // the last value of Config.Now
 	lead atomic.Int64 // steady time minus Config.Now
 
-	down       state.Span   // the downtime before this broker began to plan; zero once a step has recorded it
-	longDown   state.Span   // an earlier and longer downtime since the last step, or zero
-	unfollowed atomic.Int64 // see ClockStatus.Unfollowed
+	down     state.Span // the downtime before this broker began to plan; zero once a step has recorded it
+	longDown state.Span // an earlier and longer downtime since the last step, or zero
 }
 
 // set defines the steady time that corresponds to the value read of Config.Now.
@@ -151,19 +150,15 @@ func (e *Engine) NoteClockStep(job Job) (lsn queend.LSN) {
 	rounded := func(micros int64) time.Duration {
 		return (time.Duration(micros) * time.Microsecond).Round(time.Millisecond)
 	}
-	switch {
-	case lsn != 0:
+	if lsn != 0 {
 		e.Config.Log.Warn("clock: the system clock was set; instants follow it, and spans keep their length",
 			"step", rounded(step), "offset", rounded(e.State.Clock.Offset()))
-	case step != 0:
-		e.Config.Log.Warn(`clock: the system clock was set, and the cluster can follow it only after "queend cluster upgrade"`,
-			"difference", rounded(step))
 	}
 	return lsn
 }
 
-// followClock returns a new difference from the system clock, and the record that has removed it, if
-// any. The caller holds the lock.
+// followClock returns a new difference from the system clock, and the record that has removed it.
+// The caller holds the lock.
 func (e *Engine) followClock() (step int64, lsn queend.LSN) {
 	wall, known := e.readWall()
 	if !known {
@@ -173,20 +168,11 @@ func (e *Engine) followClock() (step int64, lsn queend.LSN) {
 	offset := e.State.Clock.Offset()
 	own := e.ClockLead() + offset
 	if step = min(max(own, wall.Least), wall.Most) - own; isSmall(step) {
-		e.clock.unfollowed.Store(0)
 		return 0, 0
-	}
-	if e.RequireFormat(state.FormatSteady) != nil {
-		if isSmall(step - e.clock.unfollowed.Load()) {
-			return 0, 0
-		}
-		e.clock.unfollowed.Store(step)
-		return step, 0
 	}
 	rec := e.Begin()
 	down := e.clock.takeDowntime(rec.Timestamp, step)
 	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: down}})
-	e.clock.unfollowed.Store(0)
 	return step, e.Commit(rec)
 }
 
@@ -195,18 +181,16 @@ func isSmall(step int64) bool { return -StepTolerance < step && step < StepToler
 // ClockStatus describes how the broker's clocks relate to the system clock. Its unit is the microsecond.
 type ClockStatus struct {
 	Offset     int64 // the system clock minus the steady clock
-	Unfollowed int64 // the part of Offset that a cluster below version 3 cannot log, and so ignores
 	LastStep   int64 // the size of the last step; negative if the clock was set back
 	LastStepAt int64 // the wall time of the last step; 0 if there has been none
 }
 
 // ClockStatus needs no lock.
 func (e *Engine) ClockStatus() ClockStatus {
-	s := ClockStatus{Unfollowed: e.clock.unfollowed.Load()}
+	var s ClockStatus
 	if steps := e.State.Clock.Steps(); len(steps) > 0 {
 		last := steps[len(steps)-1]
 		s.Offset, s.LastStep, s.LastStepAt = last.To, last.To-last.From, last.At+last.To
 	}
-	s.Offset += s.Unfollowed
 	return s
 }

@@ -34,9 +34,9 @@ func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *sta
 	return ev
 }
 
-// MayBeParallel reports whether a queue can have the option delivery, which in a cluster needs an upgrade.
-func (e *Engine) MayBeParallel(queue string) bool {
-	return e.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, header.FIFOSuffix)
+// JobSettings returns the options that the preset for jobs gives a queue (P10). A FIFO queue stays ordered.
+func JobSettings(queue string) []state.Setting {
+	return state.JobSettings(!strings.HasSuffix(queue, header.FIFOSuffix))
 }
 
 // EnsureJobQueue creates a queue with the preset for jobs, unless it exists (P10). It commits a record of its own, so
@@ -50,7 +50,7 @@ func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
 	}
 	rec := e.Begin()
 	ev := e.AddQueue(rec, tenant, name)
-	for _, s := range state.JobSettings(e.MayBeParallel(name)) {
+	for _, s := range JobSettings(name) {
 		if err := ev.Set(&s); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (e *Engine) NewPartition(rec *state.Record, q queend.QueueID, name string) 
 
 // FirstOffset returns the offset at which a new partition of a queue begins (R94). q is nil if it is new too.
 func (e *Engine) FirstOffset(q *state.Queue) queend.Offset {
-	if q == nil || e.RequireFormat(state.FormatOffsets) != nil {
+	if q == nil || !e.IsUpgraded() {
 		return 0
 	}
 	return e.State.FirstOffset(q)

@@ -6,7 +6,6 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -38,21 +37,16 @@ type Engine struct {
 	Bucket  *objstore.Counter // Config.Objects.Store with counts of its calls, or nil
 	Replica *Replica          // nil on a single node
 
-	mu            sync.Mutex // the state lock; guards this block
-	holder        Job
-	waits         lockWaits
-	State         *state.State
-	clock         timekeeper
-	Wheel         *sched.Wheel
-	timers        []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
-	nextTimer     int64                          // the timer loop wakes at this time or earlier
-	sweeps        sweeps
-	freezes       map[state.QueueKey]*freeze
-	PageThreshold int // defaultPageThreshold, except in tests
-
-	// Format is the data format that the records of this process need. It rises under the lock,
-	// before such a record is appended.
-	Format atomic.Int32
+	mu        sync.Mutex // the state lock; guards this block
+	holder    Job
+	waits     lockWaits
+	State     *state.State
+	clock     timekeeper
+	Wheel     *sched.Wheel
+	timers    []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
+	nextTimer int64                          // the timer loop wakes at this time or earlier
+	sweeps    sweeps
+	freezes   map[state.QueueKey]*freeze
 
 	Meters    *Meters
 	Jobs      jobTable
@@ -82,7 +76,6 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
 		TimerSignal: make(chan struct{}, 1), MemorySignal: make(chan struct{}, 1), stopped: make(chan struct{}),
-		PageThreshold: defaultPageThreshold,
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.memory.promised = map[trackerKey]promise{}
@@ -111,7 +104,7 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Empty() {
 		return e.Log.Last()
 	}
-	rec.AddTotals(e.KeepsOutcomes())
+	rec.AddTotals()
 	return e.append(rec)
 }
 
@@ -119,11 +112,8 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	if e.Following() {
 		panic("broker: a follower has made a replicated record")
 	}
-	if format := int32(rec.Format); format > e.Format.Load() {
-		if e.RequireFormat(rec.Format) != nil { // older members would stop at this record
-			panic(fmt.Sprintf("broker: a record needs data format %d, which the cluster version does not allow", format))
-		}
-		e.Format.Store(format)
+	if rec.NeedsUpgrade && !e.IsUpgraded() { // older members would stop at this record
+		panic("broker: a record needs a data format that the cluster version does not allow")
 	}
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)

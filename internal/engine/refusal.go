@@ -44,7 +44,6 @@ const (
 	// Only in a cluster (CL17).
 	CodeNoLeader       ErrorCode = "no_leader"
 	CodeOutcomeUnknown ErrorCode = "outcome_unknown"
-	CodeClusterVersion ErrorCode = "cluster_version" // CL25
 )
 
 // Refusal is an error that the client may see. The request has changed nothing, except that after

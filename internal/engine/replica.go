@@ -18,8 +18,8 @@ type Replica struct {
 	// IDWindowSeconds replaces Config.TxnWindowSeconds, because all members must keep the same ids
 	// (CL11).
 	IDWindowSeconds atomic.Int64
-	// MaxFormat is the latest data format that every member can read (CL25). It only rises.
-	MaxFormat atomic.Int32
+	// Upgraded is set once the cluster has the latest version (CL25).
+	Upgraded atomic.Bool
 	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
 	peerMemory   atomic.Pointer[MemoryStatus]
@@ -48,24 +48,17 @@ func (e *Engine) Following() bool { return e.Replica != nil && !e.Replica.leadin
 // Plans reports whether background jobs may make replicated records (CL7).
 func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Load() }
 
-// FirstClusterFormat is the data format that a cluster of any version may write.
-const FirstClusterFormat = 2
+// IsUpgraded reports whether records may use the latest data format, which a cluster allows only when all its members
+// can read it (CL25). It does not need the lock, and once it is true it stays true.
+func (e *Engine) IsUpgraded() bool { return e.Replica == nil || e.Replica.Upgraded.Load() }
 
-var errClusterVersion = Refuse(CodeClusterVersion, "this request needs a later cluster version: "+
-	"restart every member with this version of queend, then run \"queend cluster upgrade\"")
-
-// RequireFormat refuses a request whose events need a data format that a cluster must not write yet
-// (CL25). It does not need the lock, and a format that it has allowed stays allowed.
-func (e *Engine) RequireFormat(format int) error {
-	if e.Replica != nil && format > max(FirstClusterFormat, int(e.Replica.MaxFormat.Load())) {
-		return errClusterVersion
+// Format returns the data format of what this broker writes.
+func (e *Engine) Format() int {
+	if e.IsUpgraded() {
+		return datadir.FormatVersion
 	}
-	return nil
+	return datadir.FormatVersion - 1
 }
-
-// KeepsOutcomes reports whether the outcomes of jobs are recorded. They need no new data format, but they prove nothing
-// while a member may lead that does not record them.
-func (e *Engine) KeepsOutcomes() bool { return e.RequireFormat(state.FormatJobs) == nil }
 
 // Follow applies a committed record of the leader. The caller holds the lock. After an error the
 // state is inconsistent.

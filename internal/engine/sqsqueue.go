@@ -21,8 +21,7 @@ func IsSQSFIFO(q *state.Queue) bool {
 
 // NoteSQSSend adds to a record what makes IsSQSFIFO true of a queue with the name of a FIFO queue.
 func (e *Engine) NoteSQSSend(rec *state.Record, q *state.Queue) {
-	unmarked := strings.HasSuffix(q.Name, header.FIFOSuffix) && !IsSQSFIFO(q)
-	if unmarked && e.RequireFormat(state.FormatSteady) == nil {
+	if strings.HasSuffix(q.Name, header.FIFOSuffix) && !IsSQSFIFO(q) {
 		rec.Add(state.Annotate(q.ID, map[string]string{servedAnnotation: "true"}))
 	}
 }

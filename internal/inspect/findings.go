@@ -398,9 +398,6 @@ func (e *evidence) hotPartition([]Finding) *Finding {
 	}
 	f.Summary = fmt.Sprintf("Partition %q holds %s. Only one worker at a time can work on a partition, so more workers will not drain it faster.", *f.Partition, share)
 	f.Remedy = "Let the worker pop larger batches or handle them faster. If these messages need not all be in order, have the producers spread them over more partitions."
-	if s.partition.Name == state.DefaultPartition && e.options.SpreadPartitions == 0 && !e.maySwitch {
-		f.Remedy += " If they need no order at all, set the queue's spreadPartitions, and the broker spreads later ones by itself."
-	}
 	return f
 }
 

@@ -35,7 +35,7 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 	svc.Locked(func() {
 		e.openJobs = delivery.Of(g).OpenJobs
 		fifo := strings.HasSuffix(g.Queue.Name, header.FIFOSuffix)
-		e.maySwitch = !e.options.Parallel && !fifo && svc.RequireFormat(state.FormatJobs) == nil
+		e.maySwitch = !e.options.Parallel && !fifo
 		for other := range g.Queue.ActiveGroups {
 			e.maySwitch = e.maySwitch && !other.Conflation
 		}

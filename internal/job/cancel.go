@@ -17,7 +17,7 @@ import (
 // Cancel ends a job for the group of a scope, or for all if that names none (J6). It returns the job as each of those
 // groups has it afterwards. A job that has ended stays as it is.
 func (svc *Service) Cancel(ctx context.Context, scope Scope, ref Ref) ([]Job, error) {
-	err := cmp.Or(engine.CheckNames(scope.Queue, "", scope.Group), svc.RequireFormat(state.FormatJobs))
+	err := engine.CheckNames(scope.Queue, "", scope.Group)
 	if err != nil {
 		return nil, err
 	}

@@ -24,9 +24,6 @@ func (svc *Service) Import(ctx context.Context, scope Scope, records []Record) (
 		}
 		size += len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + produce.MessageOverhead
 	}
-	if err := svc.RequireFormat(state.FormatJobs); err != nil {
-		return 0, err
-	}
 	release, err := svc.Admit(ctx, int64(size))
 	if err != nil {
 		return 0, err

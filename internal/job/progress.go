@@ -33,9 +33,6 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 		return false, badRequest("progress has %d bytes, and may have at most %d",
 			len(report.Progress), MaxProgressBytes)
 	}
-	if err := svc.RequireFormat(state.FormatJobs); err != nil {
-		return false, err
-	}
 	r := svc.newReader(ctx, report.Scope)
 	defer r.release()
 	err = r.plan(func() (err error) {

@@ -112,9 +112,6 @@ func (svc *Service) SetSwitches(ctx context.Context, change func(*state.Switches
 		switches = svc.State.Switches
 		change(&switches)
 		if switches != svc.State.Switches {
-			if err = svc.RequireFormat(state.FormatKeyed); err != nil {
-				return
-			}
 			rec.Add(&state.SwitchesSet{Switches: switches})
 		}
 		lsn = svc.Commit(rec)

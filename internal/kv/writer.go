@@ -156,7 +156,7 @@ func (w *Writer) Check() error {
 		return engine.Reject(engine.CodeKVQuotaExceeded, "kv_store_full",
 			"the key-value store is full: delete keys, or raise QUEEN_KV_MAX_MB above %d", limit>>20)
 	}
-	return w.svc.RequireFormat(state.FormatKeyed)
+	return nil
 }
 
 // checkMemory refuses growth while the memory is exhausted (A20). The cycles of streams need only Check, because they

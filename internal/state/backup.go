@@ -26,22 +26,22 @@ func (s *State) SetHiddenRow(rec *Record, key Key, value string) {
 	rec.Add(&RowSet{Row{Key: key, Version: s.ReserveVersion(rec), Expires: Never, Updated: rec.Timestamp, Value: value}})
 }
 
-// WithoutLocal returns a record without the events that describe the disk of one node (OS9), and the data format
-// of the others. If there is nothing to remove, the result is raw itself.
-func WithoutLocal(raw []byte) (rec []byte, format int, err error) {
+// WithoutLocal returns a record without the events that describe the disk of one node (OS9).
+// If there is nothing to remove, the result is raw itself.
+func WithoutLocal(raw []byte) (rec []byte, err error) {
 	rec, start := raw, timestampBytes
-	_, err = decodeRecord(raw, func(kind byte, ev Event, end int) {
+	_, err = decodeRecord(raw, func(kind byte, _ Event, end int) {
 		switch copied := len(rec) < len(raw); kind {
 		case kindFileNew, kindFileRuns, kindFileGone, kindIDsGone, kindSpoolDrained:
 			if !copied {
 				rec = slices.Clone(raw[:start])
 			}
 		default:
-			if format = max(format, formatOf(kind, ev)); copied {
+			if copied {
 				rec = append(rec, raw[start:end]...)
 			}
 		}
 		start = end
 	})
-	return rec, format, err
+	return rec, err
 }

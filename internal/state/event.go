@@ -11,8 +11,8 @@ import (
 // clock, randomness, configuration or file.
 //
 // The kinds and their fields are part of the data format. New kinds are added at the end, and an
-// existing kind never changes, except that it may gain optional parts. formatOf must know of each part
-// that an older version would not understand.
+// existing kind never changes, except that it may gain optional parts. A cluster may write new kinds
+// and parts only once it is upgraded (CL25).
 type Event interface {
 	encode(e *codec.Encoder)
 	decode(d *codec.Decoder)
@@ -71,61 +71,63 @@ const (
 	kindFirstOffsetSet
 )
 
-// eventKinds gives each kind of event the name that queend dump prints, the data format that
-// introduced it, and its constructor. Scripts read the dump, so these names and the dump tags of the
+// firstNewKind is the first kind of the latest data format.
+const firstNewKind = kindFirstOffsetSet
+
+// eventKinds gives each kind of event the name that queend dump prints, and its
+// constructor. Scripts read the dump, so these names and the dump tags of the
 // fields never change. That is why a CursorSet is called rowSet there, and a RowSet keySet.
 var eventKinds = [...]struct {
-	name   string
-	format int
-	new    func() Event
+	name string
+	new  func() Event
 }{
-	kindQueueSet:       {"queueSet", 1, func() Event { return new(QueueSet) }},
-	kindQueueGone:      {"queueGone", 1, func() Event { return new(QueueGone) }},
-	kindPartitionNew:   {"partitionNew", 1, func() Event { return new(PartitionNew) }},
-	kindPartitionGone:  {"partitionGone", 1, func() Event { return new(PartitionGone) }},
-	kindGroupSet:       {"groupSet", 1, func() Event { return new(GroupSet) }},
-	kindGroupGone:      {"groupGone", 1, func() Event { return new(GroupGone) }},
-	kindLabelSet:       {"labelSet", 1, func() Event { return new(LabelSet) }},
-	kindPushed:         {"pushed", 1, func() Event { return new(Pushed) }},
-	kindCursorSet:      {"rowSet", 1, func() Event { return new(CursorSet) }},
-	kindLogStart:       {"logStart", 1, func() Event { return new(LogStart) }},
-	kindDeadLetter:     {"deadLettered", 1, func() Event { return new(DeadLettered) }},
-	kindDeadLetterGone: {"deadLetterGone", 1, func() Event { return new(DeadLetterGone) }},
-	kindFileNew:        {"fileNew", 1, func() Event { return new(FileNew) }},
-	kindFileRuns:       {"fileRuns", 1, func() Event { return new(FileRuns) }},
-	kindFileGone:       {"fileGone", 1, func() Event { return new(FileGone) }},
-	kindFlags:          {"flagsSet", 1, func() Event { return new(FlagsSet) }},
-	kindCounted:        {"counted", 1, func() Event { return new(Counted) }},
-	kindIDsGone:        {"idsGone", 1, func() Event { return new(IDsGone) }},
-	kindSpoolDrained:   {"spoolDrained", 1, func() Event { return new(SpoolDrained) }},
-	kindGroupPaused:    {"groupPaused", 2, func() Event { return new(GroupPaused) }},
-	kindReserved:       {"reserved", 2, func() Event { return new(Reserved) }},
-	kindKeySet:         {"keySet", FormatKeyed, func() Event { return new(RowSet) }},
-	kindKeyGone:        {"keyGone", FormatKeyed, func() Event { return new(RowGone) }},
-	kindVersionsUsed:   {"versionsUsed", FormatKeyed, func() Event { return new(VersionsUsed) }},
-	kindSwitches:       {"switchesSet", FormatKeyed, func() Event { return new(SwitchesSet) }},
-	kindTimerSet:       {"timerSet", FormatKeyed, func() Event { return new(TimerSet) }},
-	kindTimerGone:      {"timerGone", FormatKeyed, func() Event { return new(TimerGone) }},
-	kindMetadataSet:    {"metadataSet", FormatKeyed, func() Event { return new(MetadataSet) }},
-	kindCursorGone:     {"cursorGone", FormatKeyed, func() Event { return new(CursorGone) }},
-	kindClockStepped:   {"clockStepped", FormatSteady, func() Event { return new(ClockStepped) }},
-	kindFloorSet:       {"floorSet", FormatSteady, func() Event { return new(FloorSet) }},
-	kindMarkedTimerSet: {"markedTimerSet", FormatSteady, func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
-	kindFlowSet:        {"flowSet", FormatSteady, func() Event { return new(FlowSet) }},
-	kindFlowGone:       {"flowGone", FormatSteady, func() Event { return new(FlowGone) }},
-	kindFlowKeySet:     {"flowKeySet", FormatSteady, func() Event { return new(FlowKeySet) }},
-	kindTermEndsSet:    {"termEndsSet", FormatSteady, func() Event { return new(TermEndsSet) }},
-	kindQueueAnnotated: {"queueAnnotated", FormatSteady, func() Event { return new(QueueAnnotated) }},
-	kindObjectSet:      {"objectSet", FormatSteady, func() Event { return new(ObjectSet) }},
-	kindObjectRuns:     {"objectRuns", FormatSteady, func() Event { return new(ObjectRuns) }},
-	kindObjectsPurged:  {"objectsPurged", FormatSteady, func() Event { return new(ObjectsPurged) }},
-	kindObjectGone:     {"objectGone", FormatSteady, func() Event { return new(ObjectGone) }},
-	kindColdRunsSet:    {"coldRunsSet", FormatSteady, func() Event { return new(ColdRunsSet) }},
-	kindGroupFiltered:  {"groupFiltered", FormatSteady, func() Event { return new(GroupFiltered) }},
-	kindJobsSet:        {"jobsSet", FormatJobs, func() Event { return new(JobsSet) }},
-	kindNoteSet:        {"noteSet", FormatJobs, func() Event { return new(NoteSet) }},
-	kindNoteGone:       {"noteGone", FormatJobs, func() Event { return new(NoteGone) }},
-	kindFirstOffsetSet: {"firstOffsetSet", FormatOffsets, func() Event { return new(FirstOffsetSet) }},
+	kindQueueSet:       {"queueSet", func() Event { return new(QueueSet) }},
+	kindQueueGone:      {"queueGone", func() Event { return new(QueueGone) }},
+	kindPartitionNew:   {"partitionNew", func() Event { return new(PartitionNew) }},
+	kindPartitionGone:  {"partitionGone", func() Event { return new(PartitionGone) }},
+	kindGroupSet:       {"groupSet", func() Event { return new(GroupSet) }},
+	kindGroupGone:      {"groupGone", func() Event { return new(GroupGone) }},
+	kindLabelSet:       {"labelSet", func() Event { return new(LabelSet) }},
+	kindPushed:         {"pushed", func() Event { return new(Pushed) }},
+	kindCursorSet:      {"rowSet", func() Event { return new(CursorSet) }},
+	kindLogStart:       {"logStart", func() Event { return new(LogStart) }},
+	kindDeadLetter:     {"deadLettered", func() Event { return new(DeadLettered) }},
+	kindDeadLetterGone: {"deadLetterGone", func() Event { return new(DeadLetterGone) }},
+	kindFileNew:        {"fileNew", func() Event { return new(FileNew) }},
+	kindFileRuns:       {"fileRuns", func() Event { return new(FileRuns) }},
+	kindFileGone:       {"fileGone", func() Event { return new(FileGone) }},
+	kindFlags:          {"flagsSet", func() Event { return new(FlagsSet) }},
+	kindCounted:        {"counted", func() Event { return new(Counted) }},
+	kindIDsGone:        {"idsGone", func() Event { return new(IDsGone) }},
+	kindSpoolDrained:   {"spoolDrained", func() Event { return new(SpoolDrained) }},
+	kindGroupPaused:    {"groupPaused", func() Event { return new(GroupPaused) }},
+	kindReserved:       {"reserved", func() Event { return new(Reserved) }},
+	kindKeySet:         {"keySet", func() Event { return new(RowSet) }},
+	kindKeyGone:        {"keyGone", func() Event { return new(RowGone) }},
+	kindVersionsUsed:   {"versionsUsed", func() Event { return new(VersionsUsed) }},
+	kindSwitches:       {"switchesSet", func() Event { return new(SwitchesSet) }},
+	kindTimerSet:       {"timerSet", func() Event { return new(TimerSet) }},
+	kindTimerGone:      {"timerGone", func() Event { return new(TimerGone) }},
+	kindMetadataSet:    {"metadataSet", func() Event { return new(MetadataSet) }},
+	kindCursorGone:     {"cursorGone", func() Event { return new(CursorGone) }},
+	kindClockStepped:   {"clockStepped", func() Event { return new(ClockStepped) }},
+	kindFloorSet:       {"floorSet", func() Event { return new(FloorSet) }},
+	kindMarkedTimerSet: {"markedTimerSet", func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
+	kindFlowSet:        {"flowSet", func() Event { return new(FlowSet) }},
+	kindFlowGone:       {"flowGone", func() Event { return new(FlowGone) }},
+	kindFlowKeySet:     {"flowKeySet", func() Event { return new(FlowKeySet) }},
+	kindTermEndsSet:    {"termEndsSet", func() Event { return new(TermEndsSet) }},
+	kindQueueAnnotated: {"queueAnnotated", func() Event { return new(QueueAnnotated) }},
+	kindObjectSet:      {"objectSet", func() Event { return new(ObjectSet) }},
+	kindObjectRuns:     {"objectRuns", func() Event { return new(ObjectRuns) }},
+	kindObjectsPurged:  {"objectsPurged", func() Event { return new(ObjectsPurged) }},
+	kindObjectGone:     {"objectGone", func() Event { return new(ObjectGone) }},
+	kindColdRunsSet:    {"coldRunsSet", func() Event { return new(ColdRunsSet) }},
+	kindGroupFiltered:  {"groupFiltered", func() Event { return new(GroupFiltered) }},
+	kindJobsSet:        {"jobsSet", func() Event { return new(JobsSet) }},
+	kindNoteSet:        {"noteSet", func() Event { return new(NoteSet) }},
+	kindNoteGone:       {"noteGone", func() Event { return new(NoteGone) }},
+	kindFirstOffsetSet: {"firstOffsetSet", func() Event { return new(FirstOffsetSet) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -214,23 +214,14 @@ func TestCutRecordIsAnError(t *testing.T) {
 	}
 }
 
-func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
-	byFormat := map[int][]Event{
-		1: format1Events(), 2: format2Events(), 4: format4Events(), 5: format5Events(), 6: format6Events(),
-		7: format7Events(),
-	}
-	for format, events := range byFormat {
+func TestOnlyAnEventOfTheLatestFormatNeedsTheUpgrade(t *testing.T) {
+	older := slices.Concat(format1Events(), format2Events(), format4Events(), format5Events(), format6Events())
+	for want, events := range map[bool][]Event{false: older, true: format7Events()} {
 		for _, ev := range events {
 			rec := NewRecord(0)
 			rec.Add(ev)
 			rec.Add(&QueueGone{ID: 1})
-			want := format
-			if _, is := ev.(*Counted); is { // every release reads its new form
-				want = 1
-			}
-			if rec.Format != want {
-				t.Errorf("%+v needs format %d, want %d", ev, rec.Format, want)
-			}
+			assert.Equal(t, rec.NeedsUpgrade, want, "%+v", ev)
 		}
 	}
 }
@@ -244,10 +235,9 @@ func TestAShippedRecordHasEveryEventButTheLocalOnes(t *testing.T) {
 			shipped.Add(ev)
 		}
 		for _, rec := range []*Record{whole, shipped} {
-			got, format, err := WithoutLocal(rec.Encoder.Buf)
+			got, err := WithoutLocal(rec.Encoder.Buf)
 			assert.NilError(t, err)
 			assert.DeepEqual(t, got, shipped.Encoder.Buf)
-			assert.Equal(t, format, shipped.Format)
 		}
 	}
 	assert.Assert(t, shipped.Size() < whole.Size())

@@ -12,14 +12,6 @@ type GroupFiltered struct {
 	Filter *where.Filter  `dump:"where"`
 }
 
-// FilterFormat returns the lowest data format that can hold a filter.
-func FilterFormat(f *where.Filter) int {
-	if f.Extended() {
-		return FormatJobs
-	}
-	return FormatSteady
-}
-
 func (v *GroupFiltered) encode(e *codec.Encoder) {
 	e.Byte(kindGroupFiltered)
 	e.Uint(uint64(v.ID))

@@ -38,7 +38,7 @@ type Options struct {
 	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
 	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
 	RedeliveryJitterPercent    int64 `dump:",omitzero"` // the most that is added to a retry delay at random (A2)
-	SpreadPartitions           int64 `dump:",omitzero"` // how many partitions the broker chooses among (FL1)
+	SpreadPartitions           int64 `dump:",omitzero"` // see KeepSpread; negative if the queue is ordered
 	Priorities                 bool  `dump:",omitzero"`
 	FileExpired                bool  `dump:",omitzero"` // onExpiry is "deadLetter"
 	AckIndividually            bool  `dump:",omitzero"` // ackMode is "individual"
@@ -85,8 +85,8 @@ func AckWindow(o *Options, floor int64) int64 {
 	return max(o.DedupWindowSeconds*Second, completed*Second, floor)
 }
 
-// Format returns the lowest data format that has all the options that are set.
-func (o *Options) Format() int {
+// format returns the lowest data format that has all the options that are set.
+func (o *Options) format() int {
 	format := 1
 	for _, option := range OptionTable {
 		if option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o) {
@@ -99,7 +99,7 @@ func (o *Options) Format() int {
 // encode writes the numbers and then the switches, each in the order of OptionTable and
 // with their count in front. An option that is added later reads as zero from older records.
 func (o *Options) encode(e *codec.Encoder) {
-	table, format := OptionTable, o.Format()
+	table, format := OptionTable, o.format()
 	if later := slices.IndexFunc(table, func(option Option) bool { return option.Format > format }); later >= 0 {
 		table = table[:later]
 	}

@@ -21,7 +21,9 @@ func (v *QueueSet) Set(s *Setting) error {
 	}
 	defaults := DefaultOptions()
 	switch o, known := OptionNamed(s.Name); {
-	case !known:
+	case !known, o.Replacement != "" && s.Int == 0:
+	case o.Replacement != "":
+		return fmt.Errorf("%s no longer exists; use %s", s.Name, o.Replacement)
 	case o.Toggle != nil && s.Null:
 		*o.Toggle(&v.Options) = *o.Toggle(&defaults)
 	case o.Words != nil && !slices.Contains(o.Words, s.Text):

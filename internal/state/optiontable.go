@@ -20,6 +20,9 @@ type Option struct {
 	Clamped bool     // a number out of range is moved into it instead of being refused
 	Words   []string // if set, the API has these two words for the toggle instead of false and true
 
+	// Replacement is set for an option that is only read from stored data. Requests cannot set it, and do not see it.
+	Replacement string
+
 	hidden bool // not in Queen's API, so responses show it only when it was sent or is set
 }
 
@@ -148,38 +151,37 @@ var OptionTable = []Option{
 	{Name: "deadLetterRetentionSeconds", Section: sectionDeadLetters, Title: "Remove dead letters after", Format: 2, hidden: true,
 		Number: func(o *Options) *int64 { return &o.DeadLetterRetentionSeconds }, Unit: UnitSeconds,
 		Help: "Removes dead letters this long after their failure. 0 keeps them."},
-	{Name: "redeliveryJitterPercent", Section: sectionRetries, Title: "Retry jitter", Format: FormatSteady, hidden: true,
+	{Name: "redeliveryJitterPercent", Section: sectionRetries, Title: "Retry jitter", Format: 5, hidden: true,
 		Number: func(o *Options) *int64 { return &o.RedeliveryJitterPercent }, Unit: "percent", Max: 100,
 		Help: "Lengthens each retry delay by a random share of up to this, so that retries spread out."},
-	{Name: "spreadPartitions", Section: sectionDelivery, Title: "Spread jobs over", Format: FormatSteady, hidden: true,
-		Number: func(o *Options) *int64 { return &o.SpreadPartitions }, Unit: "partitions", Max: MaxSpread,
-		Help: "Spreads messages without a partition over this many, so that workers get them in parallel. 0 turns it off."},
-	{Name: "priorities", Section: sectionDelivery, Title: "Priorities", Format: FormatSteady, hidden: true,
+	{Name: "spreadPartitions", Format: 5, Number: func(o *Options) *int64 { return &o.SpreadPartitions },
+		Replacement: `"delivery":"parallel"`},
+	{Name: "priorities", Section: sectionDelivery, Title: "Priorities", Format: 5, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.Priorities },
 		Help:   "Messages may have a priority from 0 to 9, and the partition with the highest is served first."},
-	{Name: "onExpiry", Section: sectionDeadLetters, Title: "When a message expires", Format: FormatSteady, hidden: true,
+	{Name: "onExpiry", Section: sectionDeadLetters, Title: "When a message expires", Format: 5, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.FileExpired }, Words: []string{"drop", "deadLetter"},
 		Help: `A message whose ttlSeconds have passed is skipped with "drop", and becomes a dead letter with "deadLetter".`},
-	{Name: "ackMode", Section: sectionRetries, Title: "Acks are", Format: FormatSteady, hidden: true,
+	{Name: "ackMode", Section: sectionRetries, Title: "Acks are", Format: 5, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.AckIndividually }, Words: []string{"cumulative", "individual"},
 		Help: `With "cumulative", completing a message completes all before it in its partition. With "individual", it completes only that one.`},
-	{Name: "offloadAfterSeconds", Section: sectionRetention, Title: "Move to the bucket after", Format: FormatSteady, hidden: true,
+	{Name: "offloadAfterSeconds", Section: sectionRetention, Title: "Move to the bucket after", Format: 5, hidden: true,
 		Number: func(o *Options) *int64 { return &o.OffloadAfterSeconds }, Unit: UnitSeconds,
 		Help: "Moves consumed messages older than this and than dedupWindowSeconds to the bucket. They stay readable, and may outlive their retention by a day. 0 turns it off."},
-	{Name: "delivery", Section: sectionDelivery, Title: "Messages without a partition are", Format: FormatJobs,
+	{Name: "delivery", Section: sectionDelivery, Title: "Messages without a partition are", Format: 6,
 		Toggle: func(o *Options) *bool { return &o.Parallel }, Words: []string{"ordered", "parallel"}, hidden: true,
 		Help: `With "parallel", each message without a partition is a job with its own lease and retries.`},
 	{Name: "partitionIdleSeconds", Section: sectionRetention, Title: "Remove empty partitions after",
-		Format: FormatJobs, hidden: true,
+		Format: 6, hidden: true,
 		Number: func(o *Options) *int64 { return &o.PartitionIdleSeconds }, Unit: UnitSeconds,
 		Help: "Removes an empty partition that has been unused for this long. 0 means 15 minutes in a queue for jobs " +
 			"or of the SQS API, and otherwise PARTITION_CLEANUP_DAYS."},
-	{Name: "maxRunSeconds", Section: sectionRetries, Title: "Time out after", Format: FormatJobs, hidden: true,
+	{Name: "maxRunSeconds", Section: sectionRetries, Title: "Time out after", Format: 6, hidden: true,
 		Number: func(o *Options) *int64 { return &o.MaxRunSeconds }, Unit: UnitSeconds,
 		Help: `Bounds a lease with all its renewals. A message that exceeds it fails with "timed out". ` +
 			"0 turns it off."},
 	{Name: "resultRetentionSeconds", Section: sectionRetention, Title: "Keep results for",
-		Format: FormatJobs, hidden: true,
+		Format: 6, hidden: true,
 		Number: func(o *Options) *int64 { return &o.ResultRetentionSeconds }, Unit: UnitSeconds,
 		Help: "How long the result of a job is kept, or that it has failed, expired or was cancelled. 0 means a day."},
 }

@@ -12,6 +12,9 @@ import (
 func TestEveryOptionIsDescribed(t *testing.T) {
 	assert.Equal(t, len(OptionTable), reflect.TypeFor[Options]().NumField(), "rows and fields")
 	for _, o := range slices.Concat(OptionTable, labelTable) {
+		if o.Replacement != "" {
+			continue
+		}
 		assert.Check(t, strings.HasSuffix(o.Help, "."), "%s needs a sentence of help", o.Name)
 		if o.Section != WithoutEffect {
 			assert.Check(t, slices.Contains(Sections, o.Section), "%s needs a section", o.Name)
@@ -23,7 +26,7 @@ func TestEveryOptionIsDescribed(t *testing.T) {
 
 // A released version ignores the options that it does not know. It must refuse their format instead.
 func TestNoOptionIsAddedToAReleasedFormat(t *testing.T) {
-	released := map[int]int{1: 21, 2: 5, 3: 0, FormatKeyed: 0}
+	released := map[int]int{1: 21, 2: 5, 3: 0, 4: 0}
 	count := map[int]int{}
 	for _, o := range OptionTable {
 		assert.Check(t, o.Format > 0, "%s names no format", o.Name)

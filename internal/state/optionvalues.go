@@ -78,7 +78,8 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 			}
 		}
 		wasSent := slices.ContainsFunc(sent, func(s Setting) bool { return s.Name == d.Name })
-		if !d.hidden || !atDefault || wasSent {
+		isShown := !d.hidden || !atDefault || wasSent
+		if isShown && d.Replacement == "" {
 			out = append(out, v)
 		}
 	}
@@ -89,6 +90,9 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 func ChangedOptions(a, b *Options) []string {
 	changed := []string{}
 	for _, d := range OptionTable {
+		if d.Replacement != "" {
+			continue
+		}
 		if d.Toggle != nil && *d.Toggle(a) != *d.Toggle(b) || d.Number != nil && *d.Number(a) != *d.Number(b) {
 			changed = append(changed, d.Name)
 		}

@@ -47,8 +47,7 @@ func pushFlushed(s *State, id queend.PartitionID) {
 func finishedOrders(n int) *State {
 	s := New()
 	s.LastTimestamp = orderTime
-	applyEvents(s, &QueueSet{ID: 1, Name: "q"}, &GroupSet{ID: 1, Queue: 1, Name: "g", Popped: true},
-		&RowSet{Row{Key: PagesRow, Expires: Never}})
+	applyEvents(s, &QueueSet{ID: 1, Name: "q"}, &GroupSet{ID: 1, Queue: 1, Name: "g", Popped: true})
 	for range n {
 		id := addOrder(s, 1)
 		pushFlushed(s, id)

@@ -9,6 +9,35 @@ import (
 // that the pool would have on any queue: the pool "~" has "Default", "~p1" and so on, and the pool "acme/~" has
 // "acme/~", "acme/~p1" and so on. These names are how stored jobs are found again, so they must never change.
 
+// poolMark ends the name of every pool. By itself it names the pool of the messages without a partition.
+const poolMark = "~"
+
+// PoolFor returns the pool in which a queue stores the messages for a partition name, if any (P1).
+func (o *Options) PoolFor(partition string) (pool string, is bool) {
+	if !o.Parallel {
+		return "", false
+	}
+	partition, _ = BaseName(partition)
+	pool = PoolName(partition)
+	return pool, strings.HasSuffix(pool, poolMark)
+}
+
+// PoolName returns the name of the pool for a partition name that stands for one.
+func PoolName(partition string) string {
+	if partition == "" || partition == DefaultPartition {
+		return poolMark
+	}
+	return partition
+}
+
+// PlainName returns the partition that has the messages of a pool without a priority.
+func PlainName(pool string) string {
+	if pool == poolMark {
+		return DefaultPartition
+	}
+	return pool
+}
+
 // JobPool returns the pool of a partition name that holds jobs on a parallel queue (P1). That includes the partitions
 // of single priorities, and those over which the queue may have spread its jobs before.
 func JobPool(partition string) (pool string, is bool) {
@@ -18,14 +47,13 @@ func JobPool(partition string) (pool string, is bool) {
 	if pool, is := splitPriority(partition); is {
 		return pool, true
 	}
-	pool, _, is = SplitPoolMember(partition)
-	return pool, is
+	return splitNumbered(partition)
 }
 
 // JobPartition returns the name of the partition for the jobs of a pool with a priority.
 func JobPartition(pool string, priority uint8) string {
 	if priority == 0 {
-		return UnspreadName(pool)
+		return PlainName(pool)
 	}
 	return pool + "p" + string('0'+rune(priority))
 }
@@ -67,7 +95,7 @@ func InPoolNamed(partition, name string) bool {
 // All priorities of a pool have the name of priority 0.
 func BaseName(partition string) (name string, priority uint8) {
 	if pool, is := splitPriority(partition); is {
-		return UnspreadName(pool), partition[len(partition)-1] - '0'
+		return PlainName(pool), partition[len(partition)-1] - '0'
 	}
 	return partition, 0
 }
@@ -77,7 +105,7 @@ func (o *Options) PinnedName(partition string) (name string, priority uint8) {
 	if !o.Parallel {
 		return partition, 0
 	}
-	return BaseName(UnspreadName(partition))
+	return BaseName(PlainName(partition))
 }
 
 // PoolPartitions yields the partitions of a pool that are not numbered, the most urgent first.
@@ -95,7 +123,7 @@ func (s *State) PoolPartitions(q *Queue, pool string) iter.Seq[*Partition] {
 		if q.Options.Parallel && pool == poolMark && !visit(pool) { // it may have messages from the ordered queue
 			return
 		}
-		visit(UnspreadName(pool))
+		visit(PlainName(pool))
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 // encoded as its timestamp (u64, little endian) followed by the events, each a kind byte and its
 // fields.
 type Record struct {
-	Encoder   codec.Encoder
-	Timestamp int64
-	Totals    Totals
-	Format    int // the lowest data format that can hold the events that were passed to Add
+	Encoder      codec.Encoder
+	Timestamp    int64
+	Totals       Totals
+	NeedsUpgrade bool // it has an event of the latest data format
 	// How many new numbers its events have reserved.
 	Queues, Partitions, Groups uint64
 	Versions                   int64
@@ -52,7 +52,7 @@ func (r *Record) Reset(timestamp int64) {
 func (r *Record) Add(ev Event) {
 	start := r.Size()
 	ev.encode(&r.Encoder)
-	r.Format = max(r.Format, formatOf(r.Encoder.Buf[start], ev))
+	r.NeedsUpgrade = r.NeedsUpgrade || r.Encoder.Buf[start] >= firstNewKind
 	r.needsCounted = r.needsCounted || movesGroup(r.Encoder.Buf[start])
 }
 
@@ -63,23 +63,19 @@ const CursorBytes = 96
 func (r *Record) AddCursor(partition queend.PartitionID, cur *Cursor) {
 	ev := CursorSet{partition, *cur}
 	ev.encode(&r.Encoder)
-	r.Format, r.needsCounted = max(r.Format, cur.format()), true
+	r.needsCounted = true
 }
 
 // AddMessage adds an event that appends one message to a partition.
 func (r *Record) AddMessage(partition queend.PartitionID, at queend.Offset, m *segment.Message) {
 	AppendPushed(&r.Encoder, partition, at, 1)
 	codec.AppendMessage(&r.Encoder, m)
-	if codec.HasTerms(m) {
-		r.Format = max(r.Format, FormatSteady)
-	}
 }
 
 // AddTotals encodes Totals into the record, if they are not zero or State.OutcomesSince needs them.
-func (r *Record) AddTotals(keepsOutcomes bool) {
-	showsProgram := keepsOutcomes && r.needsCounted
-	if showsProgram || r.Totals != (Totals{}) {
-		(&Counted{r.Totals, keepsOutcomes}).encode(&r.Encoder) // Add would allocate the event
+func (r *Record) AddTotals() {
+	if r.needsCounted || r.Totals != (Totals{}) {
+		(&Counted{r.Totals, true}).encode(&r.Encoder) // Add would allocate the event
 	}
 }
 
@@ -213,7 +209,6 @@ func (s *State) Replay(raw []byte) error {
 		_, err = decodeRecord(raw, func(kind byte, ev Event, _ int) {
 			author.note(kind)
 			gap = cmp.Or(gap, s.follows(ev))
-			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(kind, ev))
 			ev.apply(s, timestamp)
 		})
 	}

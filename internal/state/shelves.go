@@ -74,7 +74,7 @@ func (o *Options) ResultRetention() int64 { return cmp.Or(o.ResultRetentionSecon
 // JobHome returns the name under which the jobs of a partition are known: that of its pool, or else its own.
 func JobHome(partition string) string {
 	if pool, is := JobPool(partition); is {
-		return UnspreadName(pool)
+		return PlainName(pool)
 	}
 	return partition
 }

@@ -7,15 +7,14 @@ import (
 	"queend/internal/disk/codec"
 )
 
-// Once PagesRow exists, a checkpoint copies the records of packed partitions, and a start adopts them as they are:
+// A checkpoint copies the records of packed partitions, and a start adopts them as they are:
 //
 //	| KindPageSnapshot | the first number | mask u64 | the base time | the rest of a recordBlock |
 //
 // Such an entry follows the queues of its partitions. It may have cursors of deleted groups, which are ignored.
 
-// SavePages lets the snapshot that has just begun have such entries, if the data format allows it. A Digest cannot
-// read them.
-func (s *State) SavePages() { _, s.tracker.savesPages = s.Rows.Get(PagesRow) }
+// SavePages lets the snapshot that has just begun have such entries. A Digest cannot read them.
+func (s *State) SavePages() { s.tracker.savesPages = true }
 
 // savePage saves those of some partitions whose records say everything about them, and returns their mask.
 func (w *walk) savePage(first queend.PartitionID, mask uint64) (saved uint64) {

@@ -39,17 +39,14 @@ func pageEntries(file []byte) [][]byte {
 
 func TestAChainOfCheckpointsHoldsThePackedPartitionsOfItsLastCut(t *testing.T) {
 	for seed := range uint64(24) {
-		c, savesPages := newOrderChanges(seed), seed%3 > 0
-		if !savesPages {
-			applyEvents(c.state, &RowGone{PagesRow})
-		}
+		c := newOrderChanges(seed)
 		change := func() {
 			for range c.IntN(6) {
 				c.apply()
 			}
 		}
 		written := checkChains(t, seed, c.state, c.Rand, change, func(s *State) string { return describeOrders(t, s) })
-		assert.Equal(t, len(pageEntries(written)) > 0, savesPages, "seed %d", seed)
+		assert.Assert(t, len(pageEntries(written)) > 0, "seed %d", seed)
 	}
 }
 

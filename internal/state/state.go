@@ -71,7 +71,6 @@ type State struct {
 	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
 	unindexed       []*Partition                 // partitions with ids that are not in TailIDs yet, see IndexStep
 	TailBytes       atomic.Int64                 // size of all tails; may be read without the lock
-	ReplayedFormat  int                          // the lowest data format that can hold the records that Replay has applied
 	tracker         dirtyTracker
 	loader          partitionLoader
 	underived       bool // between LoadCheckpoint and Derive

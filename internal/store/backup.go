@@ -153,7 +153,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	if err := s.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.SyncLocal(), s.raiseReplicaFormat(engine.JobOf(ctx)), ctx.Err()); err != nil {
+	if err := cmp.Or(s.SyncLocal(), s.raiseFormat(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {

@@ -232,7 +232,7 @@ func (s *Store) cut() (lsn queend.LSN, globals []byte) {
 // writeCheckpoint writes a checkpoint file and reads it back. The file gets its final name only
 // when everything that it refers to is durable.
 func (s *Store) writeCheckpoint(header datadir.CheckpointHeader, globals []byte) (_ datadir.CheckpointInfo, err error) {
-	if err := s.raiseReplicaFormat(s.checkpoints.writer); err != nil {
+	if err := s.raiseFormat(); err != nil {
 		return datadir.CheckpointInfo{}, err
 	}
 	suffix := ".delta"

@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
-	"queend/internal/engine"
 	"queend/log"
 )
 
@@ -67,10 +66,6 @@ func (s *Store) BecomeMember() error {
 	if err := os.RemoveAll(s.dir.WAL()); err != nil {
 		return err
 	}
-	// Programs of cluster version 1 write this format without raising FORMAT first.
-	if err := s.dir.RaiseFormat(engine.FirstClusterFormat); err != nil {
-		return err
-	}
 	return datadir.SyncDir(s.dir.Path)
 }
 
@@ -93,18 +88,6 @@ func (s *Store) replaceChains() error {
 		}
 	}
 	return nil
-}
-
-// raiseReplicaFormat brings the FORMAT file of a member's replica up to the records that it has
-// applied. It must precede a checkpoint or a backup of them. The Raft log needs no such step, because
-// each entry names its cluster version. The caller holds s.checkpointing.
-func (s *Store) raiseReplicaFormat(job engine.Job) error {
-	if s.Replica == nil {
-		return nil
-	}
-	var format int
-	s.LockedFor(job, func() { format = max(int(s.Format.Load()), s.State.ReplayedFormat) })
-	return s.dir.RaiseFormat(format)
 }
 
 // joinLogs writes the records of a member after a checkpoint, through an LSN and a position in the

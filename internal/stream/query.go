@@ -148,10 +148,8 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		return out, err
 	}
 	w.Set(key, value, state.Never)
-	if out.Fresh {
+	if out.Fresh { // a full store must not refuse the reset that would make room
 		err = cmp.Or(w.Check(), svc.DiskRefusal())
-	} else { // a full store must not refuse the reset that would make room
-		err = svc.RequireFormat(state.FormatKeyed)
 	}
 	if err == nil {
 		svc.Commit(rec)

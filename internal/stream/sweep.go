@@ -37,7 +37,7 @@ func (svc *Service) Sweep() {
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
 		svc.LockedFor(engine.JobSweep, func() {
 			svc.reads.rotate(svc.Now())
-			more = svc.Plans() && svc.RequireFormat(state.FormatKeyed) == nil
+			more = svc.Plans()
 			if more && !svc.sweepDiscarded() {
 				var deleted int
 				deleted, more = svc.walkOrphans()

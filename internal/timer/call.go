@@ -10,7 +10,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -78,11 +77,6 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 	c, err := svc.NewCall(tenant, producer, ops, false)
 	if err != nil {
 		return nil, err
-	}
-	if slices.ContainsFunc(ops, func(op Op) bool { return header.IsPacked(op.Headers) }) { // from an import
-		if err := svc.producer.AllowPacked(ctx); err != nil {
-			return nil, err
-		}
 	}
 	if c.Bytes > 0 {
 		if err := svc.Allow(tenant, engine.RateWrite); err != nil {

@@ -97,7 +97,7 @@ func (svc *Service) wastefulPartitions() cuts {
 	var total, tolerated int64
 	svc.eachBodyPartition(engine.JobTimerCompaction, func(partitions []*state.Partition) {
 		tolerated = wastePerTimer * int64(svc.State.Timers.Len())
-		mayWrite := svc.DiskRefusal() == nil && svc.RequireFormat(state.FormatSteady) == nil
+		mayWrite := svc.DiskRefusal() == nil
 		for _, p := range partitions {
 			used := svc.State.TimerBodies[p.ID]
 			if _, stuck := svc.unmovable[p.ID]; stuck || used > 0 && !mayWrite {

@@ -47,7 +47,7 @@ type importer struct {
 	current partitionName
 	ids     map[uint64]bool
 	seed    maphash.Seed
-	// poolIDs keeps them for each pool of the current queue, whose partitions the broker compares (FL7, P6).
+	// poolIDs keeps them for each pool of the current queue, whose partitions the broker compares (P6).
 	poolIDs  map[string]map[uint64]bool
 	parallel map[string]bool // by queue; see deliversJobs
 
@@ -135,10 +135,6 @@ func (m *importer) conclude(err error) int {
 	if len(m.retentionOff) > 0 {
 		m.Note("retention stays off for %s, %q the first, until an import succeeds; so do the limits",
 			command.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
-	}
-	if m.lostOutcomes > 0 {
-		m.Note("left out %s of jobs, which need cluster version 4",
-			command.Count(m.lostOutcomes, "outcome"))
 	}
 	if m.missedSlots > 0 {
 		m.Note("%s became due after the export; that message is not sent, and the next one is", command.Count(m.missedSlots, "recurring timer"))

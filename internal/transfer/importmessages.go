@@ -61,9 +61,6 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 	if err := m.storeDeadLetters(); err != nil {
 		return err
 	}
-	if err := m.checkCancels(v); err != nil {
-		return err
-	}
 	msg, err := m.messageOf(v)
 	if err != nil {
 		return err
@@ -100,7 +97,7 @@ func (m *importer) beginPartition(at partitionName) (err error) {
 	if !shares {
 		return nil
 	}
-	if _, _, numbered := state.SplitPoolMember(at.partition); numbered {
+	if state.IsNumbered(at.partition) {
 		shares, err = m.deliversJobs(at.queue)
 	}
 	if shares {

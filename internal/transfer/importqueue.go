@@ -8,6 +8,7 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/remote"
+	"queend/internal/queue/header"
 )
 
 // heldOptions are the options that stay off during an import, each with the value that turns it off.
@@ -33,6 +34,12 @@ func (m *importer) queue(v *exportLine) error {
 	if err != nil {
 		return err
 	}
+	if _, has := options["spreadPartitions"]; has {
+		migrateSpread(v.Queue, options, groups)
+		if v.Options, err = json.Marshal(options); err != nil {
+			return err
+		}
+	}
 	if err := m.notePlaintext(v.Queue, options); err != nil {
 		return err
 	}
@@ -40,8 +47,7 @@ func (m *importer) queue(v *exportLine) error {
 	if err != nil {
 		return err
 	}
-	hold, spreads := false, options["spreadPartitions"] != nil && string(options["spreadPartitions"]) != "0"
-	hasPools := spreads || string(options["delivery"]) == `"parallel"`
+	hold, hasPools := false, string(options["delivery"]) == `"parallel"`
 	if hasPools && string(options["dedupWindowSeconds"]) == "0" && !slices.Contains(kept, "dedupWindowSeconds") {
 		// A standard queue of SQS has no window, and a timer that is also in the export as a message would repeat it.
 		delete(options, "dedupWindowSeconds")
@@ -82,6 +88,15 @@ func (m *importer) queue(v *exportLine) error {
 		return err
 	}
 	return m.sendImport(client.Import{Queue: v.Queue, Annotations: v.Annotations})
+}
+
+// migrateSpread changes the options of an exported spread queue as a start changes those of a stored one (P11).
+func migrateSpread(queue string, options map[string]json.RawMessage, groups []client.ImportedGroup) {
+	conflates := slices.ContainsFunc(groups, func(g client.ImportedGroup) bool { return g.Conflation })
+	if string(options["spreadPartitions"]) != "0" && !conflates && !strings.HasSuffix(queue, header.FIFOSuffix) {
+		options["delivery"] = json.RawMessage(`"parallel"`)
+	}
+	delete(options, "spreadPartitions")
 }
 
 // resumeRetention gives the queues the options that they were exported with.

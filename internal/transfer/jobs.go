@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"queend/client"
-	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -71,10 +70,8 @@ func (e *exporter) covers(job *jobOutcome) bool {
 
 // jobImport is the part of an importer that deals with the outcomes of jobs.
 type jobImport struct {
-	outcomes     keyedBatch[*jobOutcome]
-	outcomesOf   string // the queue of that batch
-	lostOutcomes int    // the cluster cannot store them yet
-	knowsCancels bool
+	outcomes   keyedBatch[*jobOutcome]
+	outcomesOf string // the queue of that batch
 }
 
 // addOutcome adds an outcome to its batch, with the offsets that its messages have now.
@@ -100,29 +97,7 @@ func (m *importer) addOutcome(v *exportLine, size int) error {
 }
 
 func (m *importer) storeOutcomes(batch []*jobOutcome) error {
-	err := m.postOutcomes(m.outcomesOf, batch)
-	refusal, _ := errors.AsType[*client.Error](err)
-	if refusal != nil && refusal.Code == string(engine.CodeClusterVersion) {
-		m.lostOutcomes += len(batch)
-		return nil
-	}
-	return err
-}
-
-// checkCancels refuses a cancelled message for a cluster that would ignore the cancel, and deliver it.
-func (m *importer) checkCancels(v *exportLine) error {
-	if len(v.Cancelled) == 0 || m.knowsCancels {
-		return nil
-	}
-	if err := m.postOutcomes(v.Queue, []*jobOutcome{}); err != nil {
-		return fmt.Errorf("the message is cancelled, which needs cluster version 4: %w", err)
-	}
-	m.knowsCancels = true
-	return nil
-}
-
-func (m *importer) postOutcomes(queue string, batch []*jobOutcome) error {
 	ctx, cancel := m.Context(0)
 	defer cancel()
-	return m.Post(ctx, "/internal/import/jobs", map[string]any{"queue": queue, "outcomes": batch}, new(struct{}))
+	return m.Post(ctx, "/internal/import/jobs", map[string]any{"queue": m.outcomesOf, "outcomes": batch}, new(struct{}))
 }

@@ -225,15 +225,11 @@ func TestB11_AMessageWithoutATransactionID(t *testing.T) {
 	push(q, "").is("status", "queued")
 	push(q, "").is("status", "duplicate")
 	push(q, chosenIDText).is("status", "duplicate")
-	spread := e.spreadQueue(10_000)
-	partition := push(spread, "").is("status", "queued").str("partition")
-	push(spread, chosenIDText).is("status", "duplicate", "partition", partition)
-	e.pushItems(item(spread, "", chosenIDText, "1"))[0].is("status", "duplicate", "partition", partition)
 }
 
 func TestB11_ARepeatMeetsItsOriginalThroughTheSpool(t *testing.T) {
 	_, e := own(t)
-	q := e.spreadQueue(10_000)
+	q := e.queue()
 	frame := binaryItems(q, "", "")
 	e.maintenance("maintenance", true)
 	for range 2 {

@@ -220,22 +220,6 @@ func TestG11_ARedeliveryAppliesTheFilterAgain(t *testing.T) {
 	e.get("/api/v1/backlog?queue="+e.q).obj(http.StatusOK).at("queues", 0, "groups", 0).is("where", next)
 }
 
-func TestG12_ASpreadQueueDeliversEveryMatchOnce(t *testing.T) {
-	e := withFilter(shared(t), `{"spreadPartitions":2}`)
-	e.push(e.q, "", "n1", "y1", "n2", "y2", "n3", "y3")
-	var got []string
-	for len(got) < 3 {
-		b := e.take()
-		got = append(got, b.ids()...)
-		e.finish(e.g, b)
-	}
-	if slices.Sort(got); !slices.Equal(got, []string{"y1", "y2", "y3"}) {
-		t.Errorf("delivered %v", got)
-	}
-	e.none("empty")
-	e.lags(0)
-}
-
 func TestG12_PassedMessagesTakeNoTokens(t *testing.T) {
 	e := withFilter(shared(t), `{}`, "n1", "n2", "n3", "y1", "n4", "y2", "y3")
 	e.do("PUT", groupPath(e.g, e.q)+"/flow", `{"rate":`+hourly+`}`).want(http.StatusOK)

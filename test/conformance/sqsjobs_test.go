@@ -52,10 +52,13 @@ func TestSQ12_CreateQueueLeavesAQueueWithAConflatingGroupAlone(t *testing.T) {
 	e.sqs().create(name).shows("VisibilityTimeout", "60")
 }
 
-func TestSQ31_ASpreadQueueBecomesParallelWithMessagesInFlight(t *testing.T) {
+func TestSQ31_AnOrderedQueueBecomesParallelWithMessagesInFlight(t *testing.T) {
 	e := shared(t)
-	q := e.sqs().at(e.spreadQueue(2))
-	q.send("acme", "a", "b", "c")
+	q := e.sqs().at(e.queue())
+	e.configure(q.name, `{}`)
+	q.send("acme/~", "a")
+	q.send("bolt/~", "b")
+	q.send("acme/~", "c")
 	held := q.receive("a", "b")
 	q.receive()
 	e.post("/api/v1/configure", `{"mode":"merge","delivery":"parallel","queue":`+quote(q.name)+`}`).obj(http.StatusOK)

@@ -187,8 +187,10 @@ func TestSQ30_AReceiveWaits(t *testing.T) {
 
 func TestSQ31_AStandardQueueGivesOneMessageOfEachPartition(t *testing.T) {
 	e := shared(t)
-	q := e.sqs().at(e.spreadQueue(2))
-	q.send("", "a", "b", "c")
+	q := e.sqs().at(e.queue())
+	e.configure(q.name, `{}`)
+	q.send("acme", "a", "c")
+	q.send("bolt", "b")
 	first := q.receive("a", "b")
 	q.receive()
 	q.delete(first...)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -44,17 +43,6 @@ type call struct {
 
 // item is a message to push. Its payload is derived from its transaction ID.
 type item struct{ Queue, Part, Txn string }
-
-// The spread queue, and its number of partitions.
-const (
-	spreadQueue      = "spread"
-	spreadPartitions = 3
-)
-
-// spreadItem returns a message for the spread queue, with the partition that FL3 gives it.
-func spreadItem(txn string) item {
-	return item{spreadQueue, "~" + strconv.FormatUint(xxhash.Sum64String(txn)%spreadPartitions, 10), txn}
-}
 
 // payload returns the payload for a transaction ID. Sizes vary with the ID.
 func payload(txn string) string {
@@ -177,7 +165,6 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 	case "pop":
 		res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{
 			Tenant: tenant, Queue: c.Queue, Group: c.Group, Batch: c.Batch, Partitions: 64, Mode: "all", AutoAck: c.Auto,
-			PerPartition: c.Batch, // so that one pop can empty a spread queue too
 		})
 		if err != nil {
 			return err
@@ -282,9 +269,6 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 		req.Settings = append(req.Settings,
 			state.Setting{Name: "retentionEnabled", Bool: true}, state.Setting{Name: "completedRetentionSeconds", Int: c.Keep})
 	}
-	if c.Queue == spreadQueue {
-		req.Settings = append(req.Settings, state.Setting{Name: "spreadPartitions", Int: spreadPartitions})
-	}
 	if c.Queue == archiveQueue {
 		req.Settings = append(req.Settings, state.Setting{Name: "offloadAfterSeconds", Int: 1}, state.Setting{Name: "dedupWindowSeconds", Int: 1})
 	}
@@ -303,9 +287,6 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 func pushItems(items []item) []produce.PushItem {
 	var out []produce.PushItem
 	for _, it := range items {
-		if it.Queue == spreadQueue {
-			it.Part = "" // the broker must choose the one that spreadItem expects
-		}
 		out = append(out, produce.PushItem{
 			Queue: it.Queue, Partition: it.Part, TxnID: []byte(it.Txn), Payload: []byte(payload(it.Txn)), Terms: termsOf(it.Txn),
 		})

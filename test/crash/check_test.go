@@ -55,11 +55,8 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	cfg.Manual = true
 	var failed atomic.Value
 	cfg.OnFail = func(err error) { failed.Store(err) }
-	format, err := os.ReadFile(filepath.Join(dir, "FORMAT")) // before the start can change it
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if err := checkPages(dir, string(format)); err != nil {
+	err := countPages(dir)
+	if err != nil {
 		return err
 	}
 	if r.b, err = broker.Open(cfg); err != nil {
@@ -70,16 +67,16 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		stored: map[partitionKey]*stored{}, cursor: map[reader]int64{}, listed: map[address]deadLetter{},
 	}
 	c.run()
-	c.checkTerms(string(format))
-	c.checkFollowed(string(format))
-	c.checkInterventions(string(format))
-	c.checkKeyed(string(format))
-	c.checkFlow(string(format))
+	c.checkTerms()
+	c.checkFollowed()
+	c.checkInterventions()
+	c.checkKeyed()
+	c.checkFlow()
 	c.checkFilter()
-	c.checkReceipts(string(format))
-	c.checkIdle(string(format))
-	c.checkJobs(string(format))
-	c.checkErased(dir, string(format))
+	c.checkReceipts()
+	c.checkIdle()
+	c.checkJobs()
+	c.checkErased(dir)
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {
 		cancel() // no checkpoint at the end

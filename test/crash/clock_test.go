@@ -26,7 +26,7 @@ func (r *rig) setBack(ctx context.Context, c *call) error {
 const steppedQueue = "stepped"
 
 // checkSteps checks that a message which was pushed after a step has kept its createdAt.
-func (c *checker) checkSteps(ctx context.Context, format string) {
+func (c *checker) checkSteps(ctx context.Context) {
 	for _, e := range c.certain.events {
 		if e.Op != "set-back" {
 			continue
@@ -40,8 +40,6 @@ func (c *checker) checkSteps(ctx context.Context, format string) {
 		case len(messages) < 2 && e.done != never:
 			c.fail("%s was acknowledged and is lost", e.Name)
 		case len(messages) < 2:
-		case format < "queend 5\n":
-			c.fail("the clock has stepped, and FORMAT has %q", format)
 		case messages[1].Time < messages[0].Time || c.r.b.Clock().Status().LastStepAt == 0:
 			c.fail("%s: the step is lost, or createdAt falls from %d to %d", e.Name, messages[0].Time, messages[1].Time)
 		}

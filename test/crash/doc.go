@@ -16,7 +16,7 @@
 // An image must hold each acknowledged message once, at its offset, with its bytes and in request
 // order. Acked messages must not be delivered again, dead letters must be complete and unique,
 // repeated pushes must be duplicates, pushes and transactions must be atomic, pauses, purges and
-// replays to one group must hold, FORMAT must cover what is stored, and the offline check must find
+// replays to one group must hold, and the offline check must find
 // no damage. In the weaker sync modes this applies to the responses that a sync
 // of the log has covered. Other writes may be lost, but only as a suffix of the log.
 //

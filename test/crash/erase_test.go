@@ -68,7 +68,7 @@ func (r *rig) eraseStep(ctx context.Context, step int64) (err error) {
 func (r *rig) erasureID() (id int64) {
 	e := r.b.Engine
 	e.Locked(func() {
-		space := state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace}
+		space := state.Key{Tenant: state.DefaultTenant, Space: "\x00erasure"}
 		for row := range e.State.Rows.WithPrefix(space, "") {
 			id, _ = strconv.ParseInt(row.Name, 10, 64) //nolint:errcheck // 0 fails the check
 		}
@@ -91,13 +91,10 @@ func (r *rig) finishErasure(ctx context.Context) error {
 
 // checkErased checks that an erasure which has begun ends by itself, that no file has the data after that, and that the
 // neighbour keeps its message and its timer (OS40, OS42).
-func (c *checker) checkErased(dir, format string) {
+func (c *checker) checkErased(dir string) {
 	ctx := context.Background()
 	reached := slices.Min(possibleStates(c.certain, "erase", func(step int64) int64 { return step }))
 	begun := c.r.erasureID() != 0
-	if begun && format < "queend 6\n" {
-		c.fail("there is an erasure, and FORMAT has %q", format)
-	}
 	if !begun && reached >= erasureBegun {
 		c.fail("an acknowledged erasure is lost")
 	}

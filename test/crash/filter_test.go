@@ -44,7 +44,7 @@ func (r *rig) filterStep(ctx context.Context, step int64) (err error) {
 	case pushMixed:
 		push("a0", "x1", "a2", "b3", "a4")
 	case claimMatches:
-		pop.Where = "transactionId prefix 'a' and headers.none !exists" // which needs format 6
+		pop.Where = "transactionId prefix 'a' and headers.none !exists"
 		_, err = r.b.Consumer.Pop(ctx, pop)
 	case widenFilter:
 		err = r.b.Admin.SetFilter(ctx, state.DefaultTenant, filteredQueue, "g", "transactionId !prefix 'x'")

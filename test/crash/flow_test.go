@@ -102,8 +102,7 @@ func (h *history) possibleFlows() map[flowState]bool {
 }
 
 // checkFlow checks the policy with its keys and its lease (FL14, FL20), and that its bucket is empty (FL25).
-// format is the text of the image's FORMAT file.
-func (c *checker) checkFlow(format string) {
+func (c *checker) checkFlow() {
 	ctx, got := context.Background(), flowState{}
 	status, err := c.r.b.Admin.Flow(ctx, limited)
 	if refusal, ok := errors.AsType[*engine.Refusal](err); !ok || refusal.Code != engine.CodeNotFound {
@@ -116,8 +115,8 @@ func (c *checker) checkFlow(format string) {
 		for _, k := range keys {
 			got.weight, got.paused = got.weight+k.Override.Weight, got.paused || k.PausedUntil != 0
 		}
-		if status.Tokens != 0 || format < "queend 5\n" {
-			c.fail("a flow policy starts with %d tokens, and FORMAT has %q", status.Tokens, format)
+		if status.Tokens != 0 {
+			c.fail("a flow policy starts with %d tokens", status.Tokens)
 		}
 	}
 	if possible := c.certain.possibleFlows(); !possible[got] {

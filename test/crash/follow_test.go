@@ -31,7 +31,7 @@ var followScript = []struct{ op, jobs, changes string }{
 	{"push", "abcd", "a=waiting b=waiting c=waiting d=waiting"},
 	{"pop", "a", "a=running"},
 	{"complete", "a", "a=completed:1"},
-	{"cancel", "b", "b=cancelled"}, // the first that needs format 6
+	{"cancel", "b", "b=cancelled"},
 	{"pop", "c", "c=running"},
 	{"progress", "c", "c=running~40"},
 	{op: "checkpoint"},
@@ -188,9 +188,8 @@ func describeJob(job *job.Job) string {
 	return text
 }
 
-// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J7). format
-// is the text of the image's FORMAT file.
-func (c *checker) checkFollowed(format string) {
+// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J7).
+func (c *checker) checkFollowed() {
 	ctx, query := context.Background(), job.Query{Scope: followedScope}
 	for id := range strings.SplitSeq(followedJobs, "") {
 		query.Jobs = append(query.Jobs, followedRef(id))
@@ -209,9 +208,6 @@ func (c *checker) checkFollowed(format string) {
 	got := strings.Join(states, " ")
 	if possible := possibleStates(c.certain, "follow", followedAfter); !slices.Contains(possible, got) {
 		c.fail("the followed jobs are %q, possible: %q", got, possible)
-	}
-	if strings.Contains(got, "cancelled") && format < "queend 6\n" {
-		c.fail("a job is cancelled, and FORMAT has %q", format)
 	}
 	if got != "" {
 		c.checkDeliverable(waiting)

@@ -90,22 +90,18 @@ func (r *rig) consumeIdle(ctx context.Context) (messages string, err error) {
 	return messages, nil
 }
 
-// checkIdle checks that the removal of a partition loses and repeats nothing (R94). format is the text of the image's
-// FORMAT file.
-func (c *checker) checkIdle(format string) {
+// checkIdle checks that the removal of a partition loses and repeats nothing (R94).
+func (c *checker) checkIdle() {
 	got := ""
 	setup, err := c.r.b.Admin.Setup(state.DefaultTenant, idleQueue)
 	refusal, refused := errors.AsType[*engine.Refusal](err)
 	absent := refused && refusal.Code == engine.CodeNotFound
 	if !absent && c.must("setup", err) {
-		if setup.Options.PartitionIdleSeconds != 1 || format < "queend 6\n" {
-			c.fail("partitionIdleSeconds is %d, and FORMAT has %q", setup.Options.PartitionIdleSeconds, format)
+		if setup.Options.PartitionIdleSeconds != 1 {
+			c.fail("partitionIdleSeconds is %d", setup.Options.PartitionIdleSeconds)
 		}
 		got, err = c.r.consumeIdle(context.Background())
 		c.must("pop", err)
-	}
-	if got == "c2" && format < "queend 7\n" {
-		c.fail("a partition begins at offset 2, and FORMAT has %q", format)
 	}
 	possible := possibleStates(c.certain, "idle", func(step int64) string { return idleScript[step].leaves })
 	if !slices.Contains(possible, got) {
@@ -113,7 +109,7 @@ func (c *checker) checkIdle(format string) {
 	}
 }
 
-func TestPowerCutWhileCheckpointsBeginToCopyPages(t *testing.T) {
+func TestPowerCutWhileCheckpointsCopyPages(t *testing.T) {
 	m := newMount(t, fusedisk.ChangesOnly)
 	for i, mode := range modes {
 		t.Run(mode.name, func(t *testing.T) {
@@ -126,7 +122,6 @@ func TestPowerCutWhileCheckpointsBeginToCopyPages(t *testing.T) {
 	}
 }
 
-// usePages uses nothing else of format 6, so that the pages must raise it.
 func usePages(s *session) {
 	s.do(call{Op: "pages"})
 	for round := range 3 {
@@ -139,16 +134,16 @@ func usePages(s *session) {
 	s.do(call{Op: "close"})
 }
 
-// allowPages makes the broker pack partitions at once, and copy them into checkpoints however few they are.
+// allowPages makes the broker pack partitions at once, so that checkpoints copy them.
 func (r *rig) allowPages() {
 	e := r.b.Engine
-	e.Locked(func() { e.PageThreshold, e.State.PackEagerly = 1, true })
+	e.Locked(func() { e.State.PackEagerly = true })
 }
 
 var imagesWithPages atomic.Int64
 
-// checkPages checks that no checkpoint of an image has pages before its FORMAT file keeps older versions away.
-func checkPages(dir, format string) error {
+// countPages counts an image if one of its checkpoints has pages.
+func countPages(dir string) error {
 	found, err := datadir.FindChains((&datadir.Dir{Path: dir}).Checkpoints())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -164,12 +159,8 @@ func checkPages(dir, format string) error {
 			}
 		}
 	}
-	if !hasPages {
-		return nil
-	}
-	imagesWithPages.Add(1)
-	if format < "queend 6\n" {
-		return fmt.Errorf("a checkpoint has pages, and FORMAT has %q", format)
+	if hasPages {
+		imagesWithPages.Add(1)
 	}
 	return nil
 }

@@ -55,9 +55,8 @@ func (s *session) intervene(txn string, pause bool) {
 	}
 }
 
-// checkInterventions checks pauses, purges and replays to one group. format is the text of the
-// image's FORMAT file.
-func (c *checker) checkInterventions(format string) {
+// checkInterventions checks pauses, purges and replays to one group.
+func (c *checker) checkInterventions() {
 	if s := c.stored[partitionKey{retainedQueue, "p"}]; c.purged > 0 && s.start < c.purged {
 		c.fail("%s begins at %d and was purged up to %d", retainedQueue, s.start, c.purged)
 	}
@@ -68,22 +67,19 @@ func (c *checker) checkInterventions(format string) {
 	if !slices.Contains(c.paused, paused) {
 		c.fail("the group is paused: %v, possible: %v", paused, c.paused)
 	}
-	needsFormat2, strangers := paused, map[string][]message{}
+	strangers := map[string][]message{}
 	for _, e := range c.replays {
 		it, txn := e.Items[0], replayed+e.Of
 		again := slices.ContainsFunc(c.replays, func(other *event) bool { return other.Of == e.Of && !other.On })
 		if _, stored := c.stored[partitionKey{it.Queue, it.Part}].byID[txn]; !stored || again {
 			continue
 		}
-		if needsFormat2 = true; strangers[it.Queue] == nil {
+		if strangers[it.Queue] == nil {
 			strangers[it.Queue] = c.popAll(it.Queue, "stranger")
 		}
 		if slices.ContainsFunc(strangers[it.Queue], func(m message) bool { return m.Txn == txn }) {
 			c.fail("%s was replayed to one group and reaches another", txn)
 		}
-	}
-	if needsFormat2 && format < "queend 2\n" {
-		c.fail("the directory has events of format 2, and FORMAT has %q", format)
 	}
 }
 

@@ -156,17 +156,13 @@ func (r *rig) jobAcks(letters string, signal consume.Signal, delayMS int64) (ite
 }
 
 // checkJobs checks that each step is whole or absent (P2, P11). It comes last, because it moves the clock far ahead.
-// format is the text of the image's FORMAT file.
-func (c *checker) checkJobs(format string) {
+func (c *checker) checkJobs() {
 	var got jobsState
 	detail, err := shortcut.QueueDetail(context.Background(), c.r.b.Query, state.DefaultTenant, jobsQueue)
 	refusal, refused := errors.AsType[*engine.Refusal](err)
 	absent := refused && refusal.Code == engine.CodeNotFound
 	if !absent && c.must("detail", err) {
 		got = c.readJobs(detail.Values.Parallel)
-	}
-	if got.parallel && format < "queend 6\n" {
-		c.fail("a queue is parallel, and FORMAT has %q", format)
 	}
 	possible := possibleStates(c.certain, "jobs", func(step int64) jobsState { return jobsScript[step].leaves })
 	if !slices.Contains(possible, got) {

@@ -16,7 +16,7 @@ import (
 	"queend/internal/timer"
 )
 
-// The calls in this file need data format 4. Everything that one of them stores has the call's Name
+// Everything that a call in this file stores has the call's Name
 // as its key, transaction id or partition, so the checker can look for each part on its own.
 
 const (

@@ -34,9 +34,8 @@ func (c *checker) must(what string, err error) (ok bool) {
 	return err == nil
 }
 
-// checkKeyed checks rows, permits, timers, riders and cycles. format is the text of the image's FORMAT
-// file.
-func (c *checker) checkKeyed(format string) {
+// checkKeyed checks rows, permits, timers, riders and cycles.
+func (c *checker) checkKeyed() {
 	if !slices.ContainsFunc(c.certain.events, func(e *event) bool { return e.Name != "" }) {
 		return
 	}
@@ -44,9 +43,6 @@ func (c *checker) checkKeyed(format string) {
 	s := &keyedState{rows: c.readRows(ctx), output: c.readAll(sinkQueue).byID}
 	c.readTimers(ctx, s)
 	c.readPartitions(ctx, s)
-	if len(s.rows)+len(s.pending)+len(s.state) > 0 && format < "queend 4\n" {
-		c.fail("the directory has events of format 4, and FORMAT has %q", format)
-	}
 	cancels := map[string]bool{}
 	for _, e := range c.certain.events {
 		cancels[e.Name] = cancels[e.Name] || e.Op == "cancel"
@@ -63,7 +59,7 @@ func (c *checker) checkKeyed(format string) {
 	}
 	c.checkVersions(ctx, s)
 	c.checkFiring(ctx, s)
-	c.checkSteps(ctx, format)
+	c.checkSteps(ctx)
 }
 
 // parts reports for each effect of a call whether the image has it.

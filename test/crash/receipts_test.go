@@ -179,14 +179,12 @@ func possibleStates[S any](h *history, op string, leaves func(step int64) S) []S
 }
 
 // checkReceipts checks that each step is whole or absent: a message with its key, and a redrive with its cursor
-// (SQ27, SQ38, SQ42, SQ50). format is the text of the image's FORMAT file.
-func (c *checker) checkReceipts(format string) {
+// (SQ27, SQ38, SQ42, SQ50).
+func (c *checker) checkReceipts() {
 	var got receiptState
 	setup, err := c.r.b.Admin.Setup(state.DefaultTenant, receiptsQueue)
 	if refusal, ok := errors.AsType[*engine.Refusal](err); (!ok || refusal.Code != engine.CodeNotFound) && c.must("setup", err) {
-		if got = c.readReceipts(setup); format < "queend 5\n" {
-			c.fail("a queue has annotations, and FORMAT has %q", format)
-		}
+		got = c.readReceipts(setup)
 	}
 	possible := possibleStates(c.certain, "receipts", func(i int64) receiptState { return receiptScript[i].leaves })
 	if !slices.Contains(possible, got) {

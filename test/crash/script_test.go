@@ -65,22 +65,14 @@ func work(s *session, rounds int) {
 		if round%5 == 4 {
 			s.intervene(id("skipped", 0), round < 5)
 		}
-		if round%4 == 3 && round >= rounds/2 { // late, so that the directory passes through format 2
+		if round%4 == 3 && round >= rounds/2 {
 			for _, c := range keyedCalls(id("keyed", 0)) {
 				s.do(c)
 			}
 		}
-		if round == rounds-1 { // last, because they need format 5
+		if round == rounds-1 {
 			s.compactTimers(id("moved", 0))
 			s.do(call{Op: "set-back", Name: id("set-back", 0)})
-			s.do(call{Op: "configure", Queue: spreadQueue})
-			var jobs []item
-			for i := range 5 {
-				jobs = append(jobs, spreadItem(id("job", i)))
-			}
-			s.do(call{Op: "push", Items: jobs})
-			got = s.do(call{Op: "pop", Queue: spreadQueue, Group: "g", Batch: 2})
-			s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 			s.useFlow()
 			s.useFilter()
 		}
@@ -198,7 +190,7 @@ func (c *campaign) bootAgain(m *fusedisk.Mount, name string, image *fusedisk.Ima
 	}
 	for _, e := range h.until(0).events {
 		if e.Op == "push" && e.done == never && e.Items[0].Queue != spooledQueue {
-			if q := e.Items[0].Queue; q == spreadQueue || q == termsQueue { // the weaker sync modes may have lost its options
+			if q := e.Items[0].Queue; q == termsQueue { // the weaker sync modes may have lost its options
 				s.do(call{Op: "configure", Queue: q})
 			}
 			s.do(call{Op: "push", Items: e.Items})

@@ -73,13 +73,13 @@ func (r *rig) passExpired(ctx context.Context, out *reply) error {
 	return err
 }
 
-// checkTerms checks that each message has kept its terms, and that FORMAT covered them before the spool was drained.
-func (c *checker) checkTerms(format string) {
+// checkTerms checks that each message has kept its terms.
+func (c *checker) checkTerms() {
 	for p, s := range c.stored {
 		for _, m := range s.at {
 			got := produce.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
-			if got != termsOf(string(m.TxnID)) || got != (produce.Terms{}) && format < "queend 5\n" {
-				c.fail("%v: %s has the terms %+v, and FORMAT has %q", p, m.TxnID, got, format)
+			if got != termsOf(string(m.TxnID)) {
+				c.fail("%v: %s has the terms %+v", p, m.TxnID, got)
 			}
 		}
 	}

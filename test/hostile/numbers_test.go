@@ -109,7 +109,6 @@ func TestExtremeNumbersOfPopsAreAnswered(t *testing.T) {
 var numberOptions = []string{
 	"leaseTime", "retryLimit", "delayedProcessing", "windowBuffer", "retentionSeconds", "completedRetentionSeconds", "maxWaitTimeSeconds",
 	"minPopWaitTime", "dedupWindowSeconds", "priority", "maxSize", "retryDelay", "ttl", "redeliveryDelayMs", "redeliveryDelayMaxMs", "redeliveryJitterPercent", "maxDeliveries",
-	"spreadPartitions",
 }
 
 func TestExtremeOptionsAreKeptOrRefusedAndHarmless(t *testing.T) {

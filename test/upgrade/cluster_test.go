@@ -133,13 +133,7 @@ func (c *cluster) finish() {
 }
 
 func TestCL25_AClusterIsUpgradedOneMemberAtATimeUnderLoad(t *testing.T) {
-	t.Parallel()
-	for _, r := range []release{release3, release4} {
-		t.Run(r.version, func(t *testing.T) { upgradeInTurn(t, startCluster(t, r)) })
-	}
-}
-
-func upgradeInTurn(t *testing.T, c *cluster) {
+	c := startCluster(t, release4)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 
 	c.lead(first)
@@ -186,29 +180,9 @@ func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
 	c.finish()
 }
 
-// laterFeatures need cluster version 3 or 4. They use the queue "later", which exists.
-var laterFeatures = []struct {
-	request string
-	body    any
-}{
-	{"POST /api/v1/configure", object{"queue": "jitter", "options": object{"redeliveryJitterPercent": 10}}},
-	{"POST /api/v1/configure", object{"queue": "spread", "options": object{"spreadPartitions": 4}}},
-	{"POST /api/v1/configure", object{"queue": "urgent", "options": object{"priorities": true}}},
-	{"POST /api/v1/configure", object{"queue": "expiry", "options": object{"onExpiry": "deadLetter"}}},
-	{"POST /api/v1/configure", object{"queue": "single", "options": object{"ackMode": "individual"}}},
-	{"POST /api/v1/configure", object{"queue": "cold", "options": object{"offloadAfterSeconds": 3600}}},
-	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600}}}},
-	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600, "delayMs": 3600_000}}}},
-	{"PUT /api/v1/consumer-groups/limited/queues/later/flow", object{"concurrency": 1}},
-	{"GET /api/v1/pop/queue/later?consumerGroup=filtered&where=data.kind%3D1", nil},
-	{"GET /api/v1/pop/queue/later?consumerGroup=exact&where=data.kind+!exists", nil},
-	{"POST /api/v1/configure", object{"queue": "parallel", "options": object{"delivery": "parallel"}}},
-}
-
-func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.T) {
+func TestCL25_AnOldClusterRaisesItsVersionAndLocksTheOldProgramOut(t *testing.T) {
 	c := startCluster(t, release2)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
-	c.c.push("later", "a")
 
 	c.step(func() { // the members of this release cannot work with the current ones
 		c.Stop()
@@ -218,26 +192,34 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 		assert.NilError(t, c.Start())
 	})
 	c.lead(first)
-	for _, b := range c.Members {
-		for _, f := range laterFeatures {
-			err := newClient(t, b).try(f.request, f.body, nil)
-			for _, want := range []string{"status 400", `"cluster_version"`, "queend cluster upgrade"} {
-				assert.ErrorContains(t, err, want, "%+v", f)
-			}
-		}
-	}
-	assert.Equal(t, c.view(first).ClusterVersion, 2)
-
-	c.step(func() { run(t, second, 0, "the cluster version is 5", "cluster", "upgrade") })
-	lockedOut := func() {
+	assert.Equal(t, c.view(first).ClusterVersion, 4)
+	c.c.configure("jobs", object{"delivery": "parallel"})
+	c.step(func() {
 		stop(t, third)
-		checkRefusal(t, third, c.old.program(t), "the cluster has version 5")
+		checkRefusal(t, third, c.old.program(t), "this program knows up to")
 		c.start(third, current)
-	}
-	c.step(lockedOut)
-	for _, f := range laterFeatures {
-		c.c.must(f.request, f.body, nil)
-	}
-	c.step(lockedOut)
+	})
+	c.step(func() { run(t, second, 0, "the cluster version is 5", "cluster", "upgrade") })
+	c.step(func() {
+		stop(t, third)
+		checkRefusal(t, third, release4.program(t), "this program knows up to")
+		c.start(third, current)
+	})
+	c.finish()
+}
+
+func TestCL25_NoMemberLeadsBesideOneThatCouldNotReadItsRecords(t *testing.T) {
+	c := startCluster(t, release3)
+	first, second, third := c.Members[0], c.Members[1], c.Members[2]
+
+	c.lead(first)
+	c.restart(second, current)
+	c.crash(first, c.old.program(t))
+	assert.Assert(t, c.view(second).LeaderID != c.view(second).Self)
+	assert.Equal(t, c.view(second).ClusterVersion, 3)
+	c.lead(first)
+	c.crash(third, current)
+	c.restart(first, current)
+	assert.Equal(t, c.view(first).ClusterVersion, 4)
 	c.finish()
 }

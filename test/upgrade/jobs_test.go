@@ -162,14 +162,8 @@ func configureJobs(t *testing.T, b *harness.Broker, args ...string) {
 	run(t, b, 0, "", append([]string{"queue", "configure", "jobs"}, args...)...)
 }
 
-// switchJobs does what CHANGELOG.md advises for a queue that -jobs of 0.3.0 has made.
-func switchJobs(t *testing.T, b *harness.Broker) {
-	t.Helper()
-	configureJobs(t, b, "delivery=parallel", "maxDeliveries=5")
-}
-
 // startJobs makes a queue with -jobs and some options, and leaves jobs in it that run, wait for a retry or have
-// failed before. It returns a load for the queue, and a check for the time after switchJobs, which ends all jobs.
+// failed before. It returns a load for the queue, and a check for the time after the upgrade, which ends all jobs.
 func startJobs(c *client, b *harness.Broker, options ...string) (l *load, finish func()) {
 	t, book := c.t, &jobBook{c: c}
 	configureJobs(t, b, append([]string{"-create", "-jobs", fmt.Sprint("retryLimit=", jobRetries)}, options...)...)
@@ -214,21 +208,21 @@ func startJobs(c *client, b *harness.Broker, options ...string) (l *load, finish
 	}
 }
 
-func TestP11_ALoadedQueueOfAReleaseIsSwitchedToParallelDelivery(t *testing.T) {
+func TestP11_ALoadedQueueOfAReleaseBecomesParallel(t *testing.T) {
 	t.Parallel()
 	n := &node{Broker: harness.ForTest(t, settings...), release: release3, t: t}
 	n.KeepPort, n.end = true, n.Kill
 	n.start(release3.program(t))
 	l, finish := startJobs(newClient(t, n.Broker), n.Broker, "spreadPartitions=40")
 	n.switchTo(current)
-	l.during(func() { switchJobs(t, n.Broker) })
+	l.during(func() {})
 	n.switchTo(current)
 	finish()
 	stop(t, n.Broker)
 	checkRefusal(t, n.Broker, release3.program(t), "format")
 }
 
-func TestP11_AClusterWithJobsInFlightIsUpgradedAndSwitched(t *testing.T) {
+func TestP11_AClusterWithJobsInFlightIsUpgraded(t *testing.T) {
 	c := startCluster(t, release3)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 	c.transfer(first)
@@ -236,12 +230,9 @@ func TestP11_AClusterWithJobsInFlightIsUpgradedAndSwitched(t *testing.T) {
 	c.load = jobs
 
 	c.restart(second, current)
-	c.crash(first, current) // the leader
 	c.restart(third, current)
-	c.step(func() {
-		upgradeCluster(t, second)
-		switchJobs(t, second)
-	})
+	c.crash(first, current) // the leader
+	c.step(func() { upgradeCluster(t, second) })
 	finish()
 	c.finish()
 }
@@ -252,30 +243,4 @@ func upgradeCluster(t *testing.T, b *harness.Broker) {
 		code, _, err := b.Command("cluster", "upgrade")
 		return code == 0 && err == nil
 	})
-}
-
-func TestP10_ThePresetSpreadsUntilTheClusterIsUpgraded(t *testing.T) {
-	t.Parallel()
-	first := clusterBeforeItsUpgrade(t, settings...).Members[0]
-	c := newClient(t, first)
-	usePreset := func(queue string) {
-		c.must("POST /api/v1/configure", object{"queue": queue + ".http", "preset": "jobs"}, nil)
-		run(t, first, 0, "", "queue", "configure", queue+".command", "-create", "-jobs")
-	}
-	checkDelivery := func(queue string, parallel bool) {
-		for _, name := range []string{queue + ".http", queue + ".command"} {
-			c.push(name, "a", "b")
-			one, other := c.pop(name, "batch=1", "a")[0], c.pop(name, "batch=1", "b")[0]
-			assert.Equal(t, one.Partition == other.Partition, parallel, name)
-		}
-	}
-
-	err := c.try("POST /api/v1/configure", object{"queue": "refused", "options": object{"delivery": "parallel"}}, nil)
-	assert.ErrorContains(t, err, `"cluster_version"`)
-	usePreset("before")
-	checkDelivery("before", false)
-
-	upgradeCluster(t, first)
-	usePreset("after")
-	checkDelivery("after", true)
 }

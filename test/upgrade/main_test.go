@@ -106,16 +106,3 @@ func checkRefusal(t *testing.T, b *harness.Broker, program, want string) {
 		t.Fatalf("want a failure with %q, got\n%s", want, b.LogTail(5))
 	}
 }
-
-// clusterBeforeItsUpgrade starts a cluster that 0.3.0 has founded, with the current program on every member.
-func clusterBeforeItsUpgrade(t *testing.T, env ...string) *harness.Cluster {
-	t.Helper()
-	c := harness.ClusterOfProgram(t, release3.program(t), env...)
-	assert.NilError(t, c.Start())
-	c.Stop()
-	for _, b := range c.Members {
-		b.Program = current
-	}
-	assert.NilError(t, c.Start())
-	return c
-}

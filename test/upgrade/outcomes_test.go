@@ -89,15 +89,3 @@ func TestJ5_ABackupKeepsNotesAndOutcomes(t *testing.T) {
 	c.wantJobs("plain=completed result=completed:7 failure=failed running=running:40 cancelled=cancelled")
 	c.pop(followed, "consumerGroup=late", "plain", "result", "failure", "running")
 }
-
-func TestJ4_BeforeTheUpgradeAResultIsIgnoredAndItsJobIsDone(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, clusterBeforeItsUpgrade(t).Members[0])
-	c.runJob("acked", "completed", object{"result": 7})
-
-	c.push(followed, "step")
-	ack := c.pop(followed, "batch=1", "step")[0].ack("completed")
-	ack["result"] = 8
-	c.must("POST /api/v1/transaction", object{"operations": []object{ack}}, nil)
-	c.wantJobs("acked=done step=done")
-}

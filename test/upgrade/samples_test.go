@@ -154,7 +154,11 @@ func encrypted(c *client, queue string) func() {
 
 // spreadQueue has more jobs than partitions, of which one is completed and one is running.
 func spreadQueue(c *client, queue string) func() {
-	c.configure(queue, object{"spreadPartitions": 3})
+	err := c.try("POST /api/v1/configure", object{"queue": queue, "options": object{"spreadPartitions": 3}}, nil)
+	if err != nil { // the current program leads
+		assert.ErrorContains(c.t, err, "no longer exists")
+		c.configure(queue, object{"delivery": "parallel"})
+	}
 	ids := []string{"a", "b", "c", "d", "e", "f", "g"}
 	first := c.push(queue, ids...)
 	var delivered []string

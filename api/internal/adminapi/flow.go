@@ -91,10 +91,6 @@ func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStat
 	if !status.Registered {
 		out.Warnings = []string{fmt.Sprintf("group %q does not exist on this queue yet; the policy applies from its first pop", at.Group)}
 	}
-	if status.Spread && out.KeySeparator == "" && (out.PerKey.Concurrency > 0 || out.PerKey.Rate.Messages > 0) {
-		out.Warnings = append(out.Warnings, "on a spread queue without a key separator each job is its own key, so the limits "+
-			`for each key have almost no effect; set the separator "/" and push to partitions such as "customer/~"`)
-	}
 	return out, nil
 }
 

@@ -119,9 +119,6 @@ func appendClock(dst []byte, s engine.ClockStatus) []byte {
 		dst = httpx.AppendFloat(httpx.AppendKey(dst, "lastStepSeconds"), float64(s.LastStep)/1e6)
 		dst = httpx.AppendTime(dst, "lastStepAt", s.LastStepAt, httpx.LayoutMillis)
 	}
-	if s.Unfollowed != 0 {
-		dst = httpx.AppendFloat(httpx.AppendKey(dst, "unfollowedSeconds"), float64(s.Unfollowed)/1e6)
-	}
 	return append(dst, '}')
 }
 

@@ -73,7 +73,7 @@ func FuzzBinaryPushAgainstJSON(f *testing.F) {
 		for _, flags := range []byte{binaryform.Framed, binaryform.IDs, binaryform.IDs | binaryform.Zstd} {
 			want, wantErr := decodePush(nil, &produce.PushItem{}, pushAsJSON(m), httpx.Place{})
 			if wantErr == nil && flags == binaryform.Framed {
-				produce.SetClientsID(&want[0], m.ID)
+				produce.SetID(&want[0], m.ID)
 				if txn == "" {
 					want[0].TxnID = queend.ID(m.ID).Append(nil)
 				}

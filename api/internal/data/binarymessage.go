@@ -113,6 +113,6 @@ func (m *message) complete(it *produce.PushItem) error {
 	if len(it.TxnID) == 0 {
 		it.TxnID = id.Append(nil) // the broker would do the same, but would take the id for a new one
 	}
-	produce.SetClientsID(it, id)
+	produce.SetID(it, id)
 	return nil
 }

@@ -75,7 +75,7 @@ func tooLarge(r *Request) {
 // statusOf maps the code of a engine.Refusal to an HTTP status (docs/rules/rules.md, S1).
 func statusOf(code engine.ErrorCode) int {
 	switch code {
-	case engine.CodeBadRequest, engine.CodeClusterVersion, engine.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
+	case engine.CodeBadRequest, engine.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
 		engine.CodeBadWhere, engine.CodeWhereMismatch, engine.CodeNoQueueToFilter,
 		engine.CodeEphemeralBadRequest:
 		return fasthttp.StatusBadRequest

@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/internal/engine"
 	"queend/internal/queue/header"
-	"queend/internal/queue/produce"
 )
 
 // packedPayload is the payload of a message with attributes that cannot be headers (SQ22). Every path of a message
@@ -60,26 +57,6 @@ func (m *message) packed() (payload, headers []byte, err error) {
 	encoder.SetEscapeHTML(false)
 	err = encoder.Encode(content)
 	return bytes.TrimSpace(text.Bytes()), headers, err
-}
-
-// failPacked fails the packed entries if err says that the cluster cannot store them yet, so that the others of the
-// batch can be sent again. It reports whether there were any. Each entry that has not failed has one of the items.
-func failPacked(entries []entry, items []produce.PushItem, err error) (found bool) {
-	refused, ok := errors.AsType[*engine.Refusal](err)
-	if !ok || refused.Code != engine.CodeClusterVersion {
-		return false
-	}
-	for i := range entries {
-		if entries[i].failure != nil {
-			continue
-		}
-		if header.IsPacked(items[0].Headers) {
-			entries[i].failure = invalidParameter.with("The attributes cannot be stored: %s.", refused.Text)
-			found = true
-		}
-		items = items[1:]
-	}
-	return found
 }
 
 // unpack returns the body in a packedPayload, and adds its attributes to others. Any producer may have set the

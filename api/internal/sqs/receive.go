@@ -273,7 +273,7 @@ func tenantOf(partition string) string {
 	if partition == state.DefaultPartition || pool == "~" {
 		return ""
 	}
-	if group, spread := strings.CutSuffix(pool, tenantPool); spread {
+	if group, isPool := strings.CutSuffix(pool, tenantPool); isPool {
 		return group
 	}
 	return partition

@@ -137,9 +137,6 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		store = c.Turn.Send
 	}
 	sent, err := store(c.ctx, &req)
-	if err != nil && failPacked(entries, req.Items, err) {
-		return c.send(q, entries, tooLong)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +231,7 @@ func (e *entry) addStandard(req *produce.SendRequest, q queue, item produce.Push
 	if seconds > 0 {
 		item.Delay = &produce.Delay{Micros: seconds * state.Second}
 	}
-	if e.group != nil && q.Options.HasPools() {
+	if e.group != nil && q.Options.Parallel {
 		item.Partition += tenantPool
 	}
 	req.Items = append(req.Items, item)

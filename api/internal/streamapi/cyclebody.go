@@ -152,7 +152,7 @@ func decodePush(s *jsonscan.Scanner, at httpx.Place) (it produce.PushItem, err e
 		txnID = id.String() // as for any message, but this one is not known to be new
 	}
 	it.TxnID, it.Payload = []byte(txnID), orEmptyObject(payload)
-	produce.SetClientsID(&it, id)
+	produce.SetID(&it, id)
 	return it, cmp.Or(errs[:]...)
 }
 

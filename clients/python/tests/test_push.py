@@ -124,12 +124,6 @@ def test_a_handle_follows_and_cancels_its_job(jobs, id):
         jobs.job("unknown").result()
 
 
-def test_a_handle_knows_the_partition_that_a_spread_queue_chose(client):
-    queue = client.queue("spread")
-    queue.declare(options={"spreadPartitions": 4})
-    assert {handle.status().state for handle in queue.push_many(range(20))} == {"waiting"}
-
-
 def test_timers_fire_recur_and_are_cancelled(jobs, work):
     seen = SimpleQueue()
     jobs.schedule("never", "never", delay=0.5)

@@ -38,7 +38,6 @@ export const QUEUE_OPTIONS: Rules<QueueOptions & { jobs?: boolean }> = {
   retentionSeconds: COUNT,
   retryLimit: COUNT,
   retryScope: oneOf('partition', 'message'),
-  spreadPartitions: COUNT,
   task: TEXT,
   windowBuffer: COUNT,
 };

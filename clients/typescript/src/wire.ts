@@ -185,7 +185,6 @@ export interface QueueOptions {
   delayedProcessing?: number;
   windowBuffer?: number;
   dedupWindowSeconds?: number;
-  spreadPartitions?: number;
   priorities?: boolean;
   delivery?: 'ordered' | 'parallel';
   retentionEnabled?: boolean;

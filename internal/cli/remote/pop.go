@@ -28,9 +28,9 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 	r.StringFlag(&p.Worker, "worker", "the `NAME` under which leases and workers list this pop")
 	r.IntFlag(&p.Batch, "n", "maximum number of messages")
 	r.IntFlag(&p.Partitions, "partitions",
-		"maximum number of partitions to claim from (default: 1, or up to 64 if spread or conflating)")
+		"maximum number of partitions to claim from (default: 1, or up to 64 if parallel or conflating)")
 	r.IntFlag(&p.PerPartition, "per-partition",
-		"maximum number of messages from one partition (default: no limit, or 1 for spread jobs)")
+		"maximum number of messages from one partition (default: no limit)")
 	r.SecondsFlag(&p.LeaseSeconds, "lease", "lease time, in seconds or as a `SPAN` such as 2m; 0 uses the queue's lease time")
 	r.DurationFlag(&p.Wait, "wait", "how long to wait for messages, at most 60s")
 	r.BoolFlag(&p.AutoAck, "ack", "acknowledge the messages as they are claimed")

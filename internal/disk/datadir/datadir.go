@@ -107,7 +107,7 @@ func (d *Dir) prepare() (err error) {
 		return SyncDir(d.Path)
 	}
 	d.isNew = true
-	return d.RaiseFormat(1)
+	return d.RaiseFormat(FormatVersion)
 }
 
 // MoveToQuarantine moves a file to quarantine under an unused name.

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// The FORMAT file holds FormatName and a version. A new directory has version 1, and FormatVersion
-// is the latest of a single node. MemberFormat marks the directory of a cluster member, so a single
+// The FORMAT file holds FormatName and a version. A single node raises it to FormatVersion when it
+// starts. MemberFormat marks the directory of a cluster member, so a single
 // node skips that number. The replica inside a member's directory has the formats of a single node.
 const (
 	FormatName    = "queend"

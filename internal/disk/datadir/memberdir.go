@@ -23,21 +23,6 @@ import (
 // MaxClusterVersion is the highest cluster version whose files this program can read (CL25).
 const MaxClusterVersion = 5
 
-// MaxClusterFormat returns the latest data format that the members of a cluster may write at a version.
-func MaxClusterFormat(version int) int {
-	switch {
-	case version < 2:
-		return 2
-	case version < 3:
-		return 4
-	case version < 4:
-		return 5
-	case version < 5:
-		return 6
-	}
-	return 7
-}
-
 // MemberDir is the directory of a member. Its methods take no lock.
 type MemberDir struct{ Path string }
 

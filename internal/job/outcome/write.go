@@ -11,8 +11,7 @@ import (
 	"queend/segment"
 )
 
-// Writer adds the outcomes of one group to a record. It adds nothing in a cluster whose older members would not do
-// the same. The caller holds the lock.
+// Writer adds the outcomes of one group to a record. The caller holds the lock.
 type Writer struct {
 	engine *engine.Engine
 	rec    *state.Record
@@ -155,9 +154,6 @@ func (w Writer) mark(content string) { w.push(content, []Entry{{Kind: Unknown}},
 
 // push appends entries to a shelf in one event.
 func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
-	if !w.engine.KeepsOutcomes() {
-		return
-	}
 	slot := w.nextSlot(state.ShelfName(content, w.group.Name))
 	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, len(entries))
 	var body codec.Encoder

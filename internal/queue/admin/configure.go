@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -128,9 +127,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		return nil, nil, engine.Refuse(engine.CodeBadRequest,
 			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
-	if ev.set.Options.Parallel && !c.sends("spreadPartitions") {
-		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions // it finds the ids of earlier jobs (P11)
-	}
+	ev.set.Options.KeepSpread(&before.Options)
 	sendsAckMode := slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == "ackMode" })
 	if ev.set.Options.Parallel && !before.Options.Parallel && !sendsAckMode { // running leases keep their acks (P11)
 		ev.set.Options.AckIndividually = before.Options.AckIndividually
@@ -141,7 +138,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.isNew && svc.GrowthAllowance() == 0 {
 		return nil, nil, svc.MemoryRefusal(c.Queue)
 	}
-	return ev, &before, cmp.Or(svc.RequireFormat(ev.set.Options.Format()), svc.CheckQueueSet(ev.set))
+	return ev, &before, svc.CheckQueueSet(ev.set)
 }
 
 // presetOf returns the settings of Configure.Preset (P10).
@@ -150,7 +147,7 @@ func (svc *Service) presetOf(c *Configure) ([]state.Setting, error) {
 	case "":
 		return nil, nil
 	case state.PresetJobs:
-		return state.JobSettings(svc.MayBeParallel(c.Queue)), nil
+		return engine.JobSettings(c.Queue), nil
 	}
 	return nil, engine.Refuse(engine.CodeBadRequest,
 		fmt.Sprintf("preset must be %q, got %.64q", state.PresetJobs, c.Preset))

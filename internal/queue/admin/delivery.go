@@ -75,3 +75,23 @@ func (svc *Service) convertCursors(ctx context.Context, q *state.Queue) error {
 	}
 	return svc.AwaitAll(ctx)
 }
+
+// MigrateSpreadQueues makes the spread queues of earlier versions parallel, or ordered if they cannot be that (P11).
+// Their pops convert the cursors.
+func (svc *Service) MigrateSpreadQueues() {
+	svc.Locked(func() {
+		for _, id := range slices.Sorted(maps.Keys(svc.State.Queues)) { // a simulation needs a fixed order
+			q := svc.State.Queues[id]
+			if !q.Options.Spreads() {
+				continue
+			}
+			set := q.Event()
+			set.Options.Parallel = true
+			set.Options.Parallel = checkDelivery(q, set) == nil
+			set.Options.KeepSpread(&q.Options)
+			rec := svc.Begin()
+			rec.Add(set)
+			svc.Commit(rec)
+		}
+	})
+}

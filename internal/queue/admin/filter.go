@@ -19,9 +19,6 @@ func (svc *Service) SetFilter(ctx context.Context, tenant queend.ID, queue, grou
 	if filter == nil {
 		return engine.Refuse(engine.CodeBadWhere, `the filter needs a condition; "data exists" matches every message`)
 	}
-	if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
-		return err
-	}
 	var refusal error
 	err = svc.changeGroup(ctx, tenant, queue, group, func(rec *state.Record, g *state.Group) {
 		if g.Filter == nil {

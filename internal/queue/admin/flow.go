@@ -25,7 +25,6 @@ type FlowStatus struct {
 	Leased     int               // the jobs and ordered partitions with a live lease
 	Tokens     int               // in the group's bucket, if the policy has a rate
 	Registered bool              // the group exists on the queue
-	Spread     bool              // the queue has spreadPartitions, and is not parallel
 	Unchanged  bool              // SetFlow has found this policy in place
 }
 
@@ -39,8 +38,7 @@ const (
 
 // SetFlow replaces the flow policy of a group, which need not exist. Zero values get their defaults.
 func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.FlowPolicy) (FlowStatus, error) {
-	err := cmp.Or(engine.CheckNames(at.Queue, "", at.Group), CompleteFlow(&policy),
-		svc.RequireFormat(state.FormatSteady))
+	err := cmp.Or(engine.CheckNames(at.Queue, "", at.Group), CompleteFlow(&policy))
 	if err != nil {
 		return FlowStatus{}, err
 	}
@@ -124,7 +122,6 @@ func (svc *Service) FlowGroups(ctx context.Context, tenant queend.ID, queue, aft
 
 func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
 	status := FlowStatus{Registered: q.Groups[group] != nil}
-	status.Spread = q.Options.SpreadPartitions > 0 && !q.Options.Parallel
 	if f := q.Flows[group]; f != nil {
 		svc.CatchUp()
 		status.Policy, status.Leased = f.Policy, delivery.SchedulerOf(f).Leased()

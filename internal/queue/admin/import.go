@@ -11,7 +11,6 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -155,9 +154,6 @@ func (svc *Service) parseFilters(groups []ImportGroup) ([]*where.Filter, error) 
 		case g.Name == state.QueueMode || g.Conflation:
 			return nil, engine.Refuse(engine.CodeBadRequest, "where needs a named group without conflation")
 		}
-		if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
-			return nil, err
-		}
 		filters[i] = filter
 	}
 	return filters, nil
@@ -240,11 +236,6 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	var err error
 	if p.out.Cursors, err = p.finish(p.rec); err != nil {
 		return p.out, err
-	}
-	if slices.ContainsFunc(in.Letters, func(l ImportLetter) bool { return header.IsPacked(l.Headers) }) {
-		if err := p.svc.producer.PlanPacked(p.rec); err != nil {
-			return p.out, err
-		}
 	}
 	for i := range in.Letters {
 		if err := p.deadLetter(&in.Letters[i], envelopes[i]); err != nil {
@@ -352,11 +343,6 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	} else if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil || p.wasReplayed(in) {
 		p.out.Known++
 		return nil
-	}
-	if in.LastError != "" || in.Priority != 0 {
-		if err := p.svc.RequireFormat(state.FormatSteady); err != nil {
-			return err
-		}
 	}
 	payload, encrypted, reason := p.svc.producer.Protect(p.queue.Options.EncryptionEnabled, in.Payload, envelope)
 	if reason != "" {

@@ -104,7 +104,7 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 		}
 		rec.Add(&state.CursorSet{Partition: x.partition.ID, Cursor: *cur})
 	}
-	return created, c.svc.RequireFormat(rec.Format)
+	return created, nil
 }
 
 // noteImported keeps the messages that are imported as done from being taken for completed (J2).

@@ -26,7 +26,7 @@ type MessageImport struct {
 	unmatched map[*ImportMessage]bool // see matchMissed
 }
 
-// ImportMessage is an exported message. It keeps its partition, also on a spread queue, and has no delay.
+// ImportMessage is an exported message. It keeps its partition, and has no delay.
 type ImportMessage struct {
 	produce.PushItem
 	Offset    queend.Offset // in the source, or queend.NoOffset

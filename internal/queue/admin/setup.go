@@ -6,9 +6,11 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -27,7 +29,7 @@ type QueueSetup struct {
 type QueueEdit struct {
 	Settings    []state.Setting   // other options stay
 	Annotations map[string]string // replace all; nil: they stay
-	Unordered   bool              // makes the queue parallel, or spreads it in a cluster that is not upgraded (P10)
+	Unordered   bool              // makes the queue parallel (P10)
 }
 
 // maxAnnotationBytes bounds the names and values of a queue's annotations together.
@@ -106,8 +108,8 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 // commitEdit also returns the queue if it has become parallel.
 func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (queend.LSN, *state.Queue, error) {
 	c := &Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings, RequireKey: true}
-	if e.Unordered {
-		c.Settings = append(slices.Clip(c.Settings), state.Unordered(svc.MayBeParallel(name)))
+	if e.Unordered && !strings.HasSuffix(name, header.FIFOSuffix) {
+		c.Settings = append(slices.Clip(c.Settings), state.ParallelDelivery)
 	}
 	ev, before, err := svc.planConfigure(c)
 	if err != nil {
@@ -140,5 +142,5 @@ func (svc *Service) annotate(rec *state.Record, id queend.QueueID, annotations m
 		}
 	}
 	rec.Add(state.Annotate(id, annotations))
-	return svc.RequireFormat(state.FormatSteady)
+	return nil
 }

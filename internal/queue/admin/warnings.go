@@ -38,17 +38,13 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
 	warn(sent("dlqAfterMaxRetries") && !after.DLQAfterMaxRetries && after.DeadLetterQueue,
 		"dlqAfterMaxRetries false has no effect while deadLetterQueue is true")
-	warn(before.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions && after.DedupWindowSeconds > 0,
-		"spreadPartitions has changed: the repetition of an earlier push may reach another partition, and is then no duplicate")
 	if after.Parallel {
 		q := svc.State.Queue(c.Tenant, c.Queue)
 		inUse := q != nil && q.HasActiveGroup()
 		warn(inUse && !before.Parallel && !before.AckIndividually, "workers must now ack each job, not only the last")
-		warn(inUse && !before.HasPools(),
+		warn(inUse && !before.Parallel,
 			"messages without a partition now have no order, so streams and positions cannot use them")
 		const ordered = " applies only to ordered partitions: each job has its own acks and retries"
-		warn(after.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions,
-			`spreadPartitions spreads nothing while delivery is "parallel"`)
 		warn(sent("retryScope") && !after.RetryPerMessage, `retryScope "partition"`+ordered)
 		warn(sent("ackMode") && !after.AckIndividually, `ackMode "cumulative"`+ordered)
 	}
@@ -59,7 +55,6 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
 		warn(before.OffloadAfterSeconds > 0 && after.OffloadAfterSeconds == 0, "offloadAfterSeconds is now off"+remedy)
-		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
 		warn(after.Parallel && !sent("delivery") && c.Preset == "",
 			`delivery stays "parallel": send "ordered" to change it`)
 		warn(before.PartitionIdleSeconds > 0 && after.PartitionIdleSeconds == 0,

@@ -308,14 +308,12 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
 	s.singly = s.opts.AckIndividually && !target.Group.Conflation
-	s.countsEach = s.opts.RetryPerMessage && !target.Group.Conflation && a.svc.RequireFormat(state.FormatJobs) == nil
+	s.countsEach = s.opts.RetryPerMessage && !target.Group.Conflation
 	if target.cursor == target.before {
 		s.room = &target.firstChange
 	}
 	s.backoff = a.svc.backoffOf(s.opts)
-	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
-		s.errorForm = a.svc.errorForm
-	}
+	s.errorForm = a.svc.errorForm
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{
 			signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused,

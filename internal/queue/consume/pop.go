@@ -460,7 +460,7 @@ func (p *popPlan) park() step {
 	return stepPark
 }
 
-// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78, FL9).
+// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78, P5).
 func (p *popPlan) resolveLimits() popLimits {
 	limits := popLimits{batch: defaultPopBatch, partitions: 1}
 	if p.req.Batch != 0 {
@@ -482,11 +482,10 @@ func (p *popPlan) resolveLimits() popLimits {
 }
 
 func takesManyPartitions(g *state.Group) bool {
-	return g.Conflation || g.Queue.Options.SpreadPartitions > 0 || g.Queue.Options.Parallel
+	return g.Conflation || g.Queue.Options.Parallel
 }
 
-// mostFrom returns how many of the messages that the pop still wants may come from a partition. A message of a spread
-// queue comes alone, because completing it would complete those before it too (FL9).
+// mostFrom returns how many of the messages that the pop still wants may come from a partition.
 func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int {
 	switch jobs := part.HoldsJobs(); {
 	case jobs && p.jobsArePartitions():
@@ -497,8 +496,6 @@ func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int 
 		return min(left, 1)
 	case p.req.PerPartition > 0:
 		return min(left, p.req.PerPartition)
-	case part.InPool():
-		return min(left, 1)
 	}
 	return left
 }

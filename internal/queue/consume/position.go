@@ -61,5 +61,5 @@ func (x *transaction) planPositions() error {
 	if plan.refused != nil {
 		return plan.refused
 	}
-	return x.svc.RequireFormat(x.rec.Format) // a plain offset works in a cluster of any version
+	return nil
 }

@@ -137,7 +137,7 @@ func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
 // storedMetadata returns the metadata of a position as its queue stores it, or why it cannot be stored.
 func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
 	encrypts := pos.Metadata != "" && x.svc.State.Encrypts(x.tenant, pos.Queue) &&
-		x.svc.RequireFormat(state.FormatOffsets) == nil // an older member of a cluster would not decrypt it
+		x.svc.IsUpgraded() // an older member of a cluster would not decrypt it
 	if encryption.IsMarked([]byte(pos.Metadata)) {
 		return "", "metadata must not be a blank followed by an encryption envelope"
 	}

@@ -44,7 +44,7 @@ func (svc *Service) checkReceive(q *state.Queue, name string) error {
 	if q == nil || q.IsInternal() {
 		return engine.NoSuchQueue(name)
 	}
-	return svc.RequireFormat(state.FormatSteady)
+	return nil
 }
 
 // countReceived returns the marks after a receive has claimed messages.

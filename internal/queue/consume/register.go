@@ -38,11 +38,6 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 		svc.makeFilterExact(g, filter)
 		return g, nil
 	}
-	if filter != nil {
-		if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
-			return nil, err
-		}
-	}
 	if err := svc.checkMemory(r, q); err != nil {
 		return nil, err
 	}
@@ -127,9 +122,9 @@ func needsOrder(q *state.Queue, partition string) string {
 }
 
 // makeFilterExact replaces a filter whose numbers were stored rounded by the one that a pop has sent (G2), which must
-// agree with it. A cluster that has not been upgraded goes on with the rounded one.
+// agree with it.
 func (svc *Service) makeFilterExact(g *state.Group, sent *where.Filter) {
-	if sent == nil || sent.Canonical() == g.Filter.Canonical() || svc.RequireFormat(state.FormatJobs) != nil {
+	if sent == nil || sent.Canonical() == g.Filter.Canonical() {
 		return
 	}
 	rec := svc.Begin()
@@ -148,7 +143,7 @@ func (svc *Service) parseFilter(r *PopRequest) (*where.Filter, error) {
 	case r.Group == state.QueueMode:
 		return nil, engine.Refuse(engine.CodeBadRequest, "where requires a consumerGroup")
 	}
-	return filter, svc.RequireFormat(state.FormatSteady)
+	return filter, nil
 }
 
 var unregistered state.Group

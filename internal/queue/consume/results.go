@@ -34,19 +34,10 @@ func (it *AckItem) checkResult(fenced bool) error {
 
 func (it *AckItem) hasResult() bool { return len(it.Result) > 0 && it.Refused == "" }
 
-// takesResult reports whether an item has a result to store. A cluster that is not yet upgraded drops the result, as
-// its older members do, because a refusal would fail work that is done (J4).
-func (svc *Service) takesResult(it *AckItem) bool {
-	if it.hasResult() && !svc.KeepsOutcomes() {
-		it.Result = nil
-	}
-	return it.hasResult()
-}
-
 // withResults returns the items that have a result to store.
 func (svc *Service) withResults(items []AckItem) (found []*AckItem) {
 	for i := range items {
-		if svc.takesResult(&items[i]) {
+		if items[i].hasResult() {
 			found = append(found, &items[i])
 		}
 	}

@@ -50,7 +50,7 @@ type settling struct {
 	backoff
 	// countsEach means that the cursor may keep the retry counts of several messages (A14).
 	countsEach bool
-	// errorForm returns an error text as a cursor stores it. If it is nil, none is stored.
+	// errorForm returns an error text as a cursor stores it.
 	errorForm func(text string, opts *state.Options) string
 	// gone holds offsets that retention has removed (R31). The caller checks those in
 	// settlement.filed, and settles again if one is missing.

@@ -85,7 +85,7 @@ func (x *transaction) measure(svc *Service) (fallback string, size int64, result
 			continue
 		}
 		fallback = cmp.Or(fallback, x.ops[i].Ack.Error)
-		if svc.takesResult(x.ops[i].Ack) {
+		if x.ops[i].Ack.hasResult() {
 			results = append(results, x.ops[i].Ack)
 		}
 	}
@@ -349,7 +349,7 @@ type TxnResult struct {
 	Duplicate bool
 	DLQ       bool
 	Error     string
-	Partition string // of a push, if the broker has chosen it (FL6)
+	Partition string // of a push, if the broker has chosen it (P1)
 }
 
 // TxnOutcome is the result of a transaction.

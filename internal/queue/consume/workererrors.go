@@ -11,9 +11,6 @@ const maxStoredError = 512
 
 // reported returns the first errors that a call gives for the messages which it hands back (A5).
 func (s *settling) reported(committed queend.Offset, verdicts []verdict) (all []state.WorkerError) {
-	if s.errorForm == nil {
-		return nil
-	}
 	previous := "" // the text of the last error, as it was sent
 	for i := range verdicts {
 		v, n := &verdicts[i], len(all)

@@ -58,9 +58,6 @@ func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, ori
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
 		body.Text, body.LastError = svc.Keys.EncryptText(body.Text), svc.Keys.EncryptText(body.LastError)
 	}
-	if body.LastError != "" {
-		rec.Format = max(rec.Format, state.FormatSteady)
-	}
 	m.Payload = body.encode()
 	rec.AddMessage(slot.Partition, slot.Next, m)
 	rec.Add(&state.DeadLettered{ID: m.ID, Queue: p.Queue.ID, Group: group, Partition: p.ID, Offset: original, StoredAt: slot.Next})

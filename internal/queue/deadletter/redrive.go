@@ -59,9 +59,6 @@ func (svc *Redriver) Start(ctx context.Context, tenant queend.ID, source string,
 		if h.isRunning() {
 			return errRunning
 		}
-		if err := svc.RequireFormat(state.FormatSteady); err != nil {
-			return err
-		}
 		rec := svc.Begin()
 		if h.queue.Groups[state.QueueMode] == nil {
 			all := state.Subscription{Mode: "all", Seed: state.BeforeAll}

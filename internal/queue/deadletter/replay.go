@@ -201,7 +201,7 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	switch {
 	case r.item.Queue != d.Queue: // it is a new job there (J2)
 		origin.TxnID = nil
-	case origin.TxnID == nil && r.svc.RequireFormat(state.FormatOffsets) == nil:
+	case origin.TxnID == nil && r.svc.IsUpgraded():
 		origin.TxnID = []byte(d.TxnID)
 	}
 	r.item.Headers = header.AddOrigin(own, origin)
@@ -216,7 +216,7 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	r.out = Replayed{Partition: r.item.Partition, Group: dl.Group, LetterID: dl.ID, OriginalTxn: d.TxnID}
 }
 
-// place decides the partition of the item. It is the original's (FL6), but a job returns to its pool, where its
+// place decides the partition of the item. It is the original's, but a job returns to its pool, where its
 // priority decides. The item then has the name by which filters know that pool.
 func (r *replay) place(dl *state.DeadLetter) {
 	to := r.svc.State.Queue(r.tenant, r.item.Queue)
@@ -229,7 +229,7 @@ func (r *replay) place(dl *state.DeadLetter) {
 	case r.to.Partition != nil:
 		r.item.Partition = *r.to.Partition
 	case inPool && isJob:
-		r.item.Partition = state.UnspreadName(pool)
+		r.item.Partition = state.PlainName(pool)
 	default:
 		produce.KeepPartition(&r.item)
 	}

@@ -107,8 +107,7 @@ func retryGoesFirst(p *state.Partition, g *state.Group) bool {
 	if indexOf(p, g).firstDue(0) == nil || Of(g).retryLead == maxRetryLead {
 		return false
 	}
-	_, _, numbered := state.SplitPoolMember(p.Name)
-	return numbered
+	return state.IsNumbered(p.Name)
 }
 
 // putRetryForward puts such a partition behind the retries that were due before.

@@ -82,9 +82,6 @@ type Result struct {
 // Erase removes what the partitions hold, and returns when that is durable. The files follow in the background, as does
 // the rest of a removal that takes too long. After an error the erasure may go on too, and repeating it is harmless.
 func (svc *Service) Erase(ctx context.Context, r Request) (res Result, err error) {
-	if err := svc.RequireFormat(state.FormatJobs); err != nil {
-		return res, err
-	}
 	x, err := svc.resolve(r)
 	if err == nil {
 		err = svc.checkSpool()

@@ -10,7 +10,10 @@ import (
 	"queend/internal/state"
 )
 
-// erasure is a row of state.ErasureSpace. Its name is the id with 20 digits, and its value is:
+// erasureSpace has a row for each erasure.
+const erasureSpace = "\x00erasure"
+
+// erasure is a row of erasureSpace. Its name is the id with 20 digits, and its value is:
 //
 //	| version u8 = 1 | tenant | queue: length, bytes | kind u8 | text: length, bytes | removedAt |
 type erasure struct {
@@ -65,11 +68,11 @@ func decodeErasure(row state.Row) (x erasure, err error) {
 }
 
 func rowOf(id int64) state.Key {
-	return state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace, Name: fmt.Sprintf("%020d", id)}
+	return state.Key{Tenant: state.DefaultTenant, Space: erasureSpace, Name: fmt.Sprintf("%020d", id)}
 }
 
 // releasedRow has the id of the last erasure that the members may scrub, as have all before it.
-var releasedRow = state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace + "s", Name: "released"}
+var releasedRow = state.Key{Tenant: state.DefaultTenant, Space: erasureSpace + "s", Name: "released"}
 
 // released reads that row. The caller holds the lock.
 func (svc *Service) released() int64 {

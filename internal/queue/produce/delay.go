@@ -32,7 +32,7 @@ func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
 	}
 	switch {
 	case t.Named == state.LooksNamed(t.Due):
-	case !svc.KeepsTwoTimes() || t.Named && svc.RequireFormat(state.FormatSteady) != nil:
+	case !svc.KeepsTwoTimes():
 		t.Named = !t.Named // it makes no difference, since the clock cannot step
 	case !t.Named:
 		t.Due++
@@ -90,7 +90,7 @@ func (svc *Service) CheckScheduling() error {
 	if svc.State.Switches.NoScheduling {
 		return engine.Reject(engine.CodeTimersDisabled, string(engine.CodeTimersDisabled), "an operator has switched the scheduling of timers off")
 	}
-	return svc.RequireFormat(state.FormatKeyed)
+	return nil
 }
 
 // checkDelayed refuses an item that cannot become a timer. The caller holds the lock.
@@ -114,7 +114,7 @@ func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *push
 	}
 	timer := p.svc.TimerFor(*item.Delay, p.rec.Timestamp)
 	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.State.Clock.DeliverAt(&timer)
-	out.Partition = "" // on a spread queue it is chosen when the timer fires (FL6)
+	out.Partition = "" // it is chosen when the timer fires (P1)
 	tg.delayed = append(tg.delayed, *item)
 	tg.bytes += size + timerBytes(tg)
 }

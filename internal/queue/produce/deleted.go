@@ -13,7 +13,7 @@ func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
 	key := state.EncryptedName(q.QueueKey)
 	_, remembered := svc.State.Rows.Get(key)
 	switch {
-	case q.Options.EncryptionEnabled && svc.RequireFormat(state.FormatKeyed) == nil:
+	case q.Options.EncryptionEnabled:
 		svc.State.SetHiddenRow(rec, key, "true")
 	case remembered:
 		rec.Add(&state.RowGone{Key: key})

@@ -19,11 +19,6 @@ func (p *PushPlan) AddImported(items []PushItem) (results []PushResult, ready bo
 	if err := p.CheckMemory(); err != nil {
 		return nil, true, err
 	}
-	if anyPacked(items) {
-		if err := p.svc.PlanPacked(p.rec); err != nil {
-			return nil, true, err
-		}
-	}
 	for _, tg := range p.targets.all {
 		if tg.queue.opts.DropOldest {
 			return results, true, p.checkRoom(false)

@@ -83,7 +83,7 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 	if q == nil {
 		return false
 	}
-	if q.Options.HasPools() {
+	if q.Options.Parallel {
 		return state.InPoolNamed(partition, state.DefaultPartition)
 	}
 	return partition == "" || partition == state.DefaultPartition
@@ -185,24 +185,14 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 	return nil
 }
 
-// expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by
-// turn, and the default pool counts as existing. The caller holds the lock.
+// expectedPartition is partitionFor without a plan. The default pool counts as existing. The caller
+// holds the lock.
 func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name string, exists bool) {
 	q := svc.State.Queue(tenant, it.Queue)
 	if q == nil {
 		return it.Partition, false
 	}
-	pool, spreads := it.poolOf(&q.Options)
-	switch {
-	case !spreads:
-		name = it.Partition
-	case q.Options.Parallel:
-		name = state.JobPartition(pool, it.priorityIn(&q.Options))
-	case it.placedByTxn(&q.Options):
-		name = it.partitionOfTxn(&q.Options, pool)
-	default:
-		name = state.PoolMember(pool, 0)
-	}
+	name, _ = it.partitionIn(&q.Options)
 	return name, svc.State.Partition(q, name) != nil || inDefaultPool(q, name)
 }
 

@@ -123,14 +123,14 @@ func (it *PushItem) partWeight() int {
 // partKey is equal for the items that must be stored together.
 type partKey struct {
 	queue, partition string
-	batch            int // for delayed and spread items, the number of their batch from 1; otherwise 0
+	batch            int // for delayed items and jobs, the number of their batch from 1; otherwise 0
 }
 
 // partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are
-// stored in batches. An item for a pool is independent of all others. spread is nil unless its queue has pools.
-func (it *PushItem) partKey(i int, spread *state.Options) partKey {
-	if spread != nil {
-		if _, alone := it.poolOf(spread); alone {
+// stored in batches. An item for a pool is independent of all others. parallel is nil unless its queue is that.
+func (it *PushItem) partKey(i int, parallel *state.Options) partKey {
+	if parallel != nil {
+		if _, alone := it.poolOf(parallel); alone {
 			return partKey{it.Queue, it.Partition, 1 + i}
 		}
 	}
@@ -157,8 +157,8 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	}
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
-	spread := svc.spreadQueues(tenant, items)
-	left := GroupBy(len(items), func(i int) partKey { return items[i].partKey(i, spread[items[i].Queue]) })
+	parallel := svc.parallelQueues(tenant, items)
+	left := GroupBy(len(items), func(i int) partKey { return items[i].partKey(i, parallel[items[i].Queue]) })
 	maxPartitions := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
 		before, partitions := left, maxPartitions
@@ -203,7 +203,7 @@ func (x *largePush) gather(at []int32) {
 }
 
 // store plans and commits a part in one hold of the lock, or spools it. smallest says that the part cannot be
-// split, although it has many partitions if its queue has become a spread queue during the push.
+// split, although it has many partitions if its queue has become parallel during the push.
 func (x *largePush) store(ctx context.Context, at []int32, smallest bool) error {
 	x.gather(at)
 	results := x.results

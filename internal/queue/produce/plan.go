@@ -44,7 +44,6 @@ type plannedQueue struct {
 	added    bool // creation is already in a record
 	frozen   bool // its items must wait
 	opts     *state.Options
-	choosers map[string]*Chooser // by pool
 	pools    map[string]*plannedPool
 
 	first      queend.Offset // see PushPlan.firstOffset
@@ -248,12 +247,12 @@ func (p *PushPlan) target(it *PushItem) *target {
 // findTarget finds or adds the target of an item.
 func (p *PushPlan) findTarget(it *PushItem) *target {
 	q := p.queue(it.Queue)
-	return p.targetAt(targetKey{q, p.partitionFor(q, it)})
+	return p.targetAt(targetKey{q, q.partitionFor(it)})
 }
 
 // targetOf returns the target of an item that has been added, without choosing a partition again.
 func (p *PushPlan) targetOf(it *PushItem, res *PushResult) *target {
-	if res.Status == PushScheduled { // its result names no partition, and none is chosen for it by turn
+	if res.Status == PushScheduled { // its result names no partition
 		return p.findTarget(it)
 	}
 	return p.targetAt(targetKey{p.queue(it.Queue), cmp.Or(res.Partition, it.Partition, state.DefaultPartition)})
@@ -385,9 +384,6 @@ func (p *PushPlan) announce(tg *target, n int) {
 	p.create(tg)
 	state.AppendPushed(&p.rec.Encoder, tg.id, tg.first, n)
 	p.rec.Totals.PushMessages += uint64(n)
-	if tg.hasTerms {
-		p.rec.Format = max(p.rec.Format, state.FormatSteady)
-	}
 }
 
 // create adds the events for a target's queue and partition, if they are new.

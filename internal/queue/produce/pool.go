@@ -9,7 +9,7 @@ import (
 )
 
 // The original of an item may be in another partition of its pool: it had another priority (P6), or the queue had other
-// options then (FL7, P11).
+// options then (P11).
 
 // plannedPool has the partitions of a pool in which any transaction id may be.
 type plannedPool struct {
@@ -20,10 +20,12 @@ type plannedPool struct {
 
 // searchesPools reports whether the pools of the queue can have an original outside the target of its item.
 func (q *plannedQueue) searchesPools() bool {
-	if q.opts.HasPools() {
-		return true
-	}
-	return q.live != nil && q.live.PriorityPartitions > 0 // it has been parallel
+	hadPools := q.live != nil && hasHadPools(q.live)
+	return q.opts.Parallel || hadPools
+}
+
+func hasHadPools(q *state.Queue) bool {
+	return q.PriorityPartitions > 0 || q.Options.SpreadPartitions != 0
 }
 
 // joinPool gives a new target its pool, if it has one.
@@ -40,7 +42,7 @@ func (p *PushPlan) joinPool(tg *target) {
 		q.pools[name] = p.newPool(tg, name)
 	}
 	tg.pool = q.pools[name]
-	if base, priority := state.BaseName(tg.name); q.opts.Parallel && base == state.UnspreadName(name) {
+	if base, priority := state.BaseName(tg.name); q.opts.Parallel && base == state.PlainName(name) {
 		tg.pool.planned[priority] = tg
 	}
 }
@@ -64,7 +66,7 @@ func (svc *Service) Homes(q *state.Queue, name string, txn []byte) (all []*state
 	}
 	add(svc.State.Partition(q, name))
 	home, _ := state.BaseName(name)
-	mayBePool := q.Options.HasPools() || q.PriorityPartitions > 0
+	mayBePool := q.Options.Parallel || hasHadPools(q)
 	if !mayBePool || !state.IsPoolName(home) {
 		return all
 	}
@@ -72,15 +74,15 @@ func (svc *Service) Homes(q *state.Queue, name string, txn []byte) (all []*state
 	for p := range svc.State.PoolPartitions(q, pool) {
 		add(p)
 	}
-	if q.Options.SpreadPartitions > 0 {
-		add(svc.State.Partition(q, (&PushItem{TxnID: txn}).partitionOfTxn(&q.Options, pool)))
+	if numbered, wasSpread := q.Options.SpreadTo(pool, txn); wasSpread {
+		add(svc.State.Partition(q, numbered))
 	}
 	return all
 }
 
 // inPool looks for the original of an item in the other partitions of its pool, and names the one that has it.
 func (p *PushPlan) inPool(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
-	if tg.pool == nil || !p.comparesInPool(tg, out) {
+	if tg.pool == nil || !tg.comparesInPool() {
 		return false, true
 	}
 	name, ready := p.searchPool(tg, item, out)
@@ -88,7 +90,7 @@ func (p *PushPlan) inPool(tg *target, item *plannedItem, out *pushOutcome) (dup,
 		return false, ready
 	}
 	out.Partition = name
-	if !tg.queue.opts.Parallel && name == state.UnspreadName(tg.pool.name) { // FL7
+	if !tg.queue.opts.Parallel && name == state.PlainName(tg.pool.name) {
 		out.Partition = ""
 	}
 	if p.imported {
@@ -99,16 +101,8 @@ func (p *PushPlan) inPool(tg *target, item *plannedItem, out *pushOutcome) (dup,
 
 // comparesInPool reports whether an item is for the pool of its target. On an ordered queue, a name that only looks
 // like one that the broker chooses is a partition of its own.
-func (p *PushPlan) comparesInPool(tg *target, out *pushOutcome) bool {
-	switch o := tg.queue.opts; {
-	case o.Parallel:
-		return true
-	case o.Spreads():
-		_, _, numbered := state.SplitPoolMember(tg.name)
-		mayBeChosen := out.Partition != "" || p.imported
-		return numbered && mayBeChosen
-	}
-	return tg.name == state.UnspreadName(tg.pool.name)
+func (tg *target) comparesInPool() bool {
+	return tg.queue.opts.Parallel || tg.name == state.PlainName(tg.pool.name)
 }
 
 // searchPool returns the name of the partition with the original, or "".
@@ -136,8 +130,7 @@ func (p *PushPlan) searchPool(tg *target, item *plannedItem, out *pushOutcome) (
 			return other.name, true
 		}
 	}
-	if o := tg.queue.opts; o.Parallel && o.SpreadPartitions > 0 {
-		name = item.partitionOfTxn(o, tg.pool.name)
+	if name, wasSpread := tg.queue.opts.SpreadTo(tg.pool.name, item.TxnID); wasSpread {
 		live := p.svc.State.Partition(tg.queue.live, name)
 		if has(&target{targetKey: tg.targetKey, live: live, maxKey: math.MaxUint64}) {
 			return name, true

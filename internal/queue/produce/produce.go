@@ -4,8 +4,8 @@
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
 // push maintenance, pushes go to the spool, a hidden queue (spoolqueue.go), and are drained later
 // (drain.go). An item with a delay is
-// stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread or parallel queue the plan
-// chooses the partition (spread.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
+// stored as a timer (delay.go, timerbody.go), which package timer fires. On a parallel queue the plan
+// chooses the partition (place.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
 // checked in terms.go. A send (send.go) finds duplicates across partitions.
 package produce
 
@@ -24,7 +24,6 @@ type Service struct {
 	*engine.Engine
 	store   *store.Store
 	traffic *traffic.Recorder
-	spread  *Pools
 
 	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
 	Capacity *retention.Capacity
@@ -47,10 +46,10 @@ type Service struct {
 }
 
 func New(
-	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *retention.Capacity, pools *Pools,
+	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *retention.Capacity,
 ) *Service {
 	return &Service{
-		Engine: e, store: st, traffic: tr, spread: pools, Capacity: limits,
+		Engine: e, store: st, traffic: tr, Capacity: limits,
 		keyIndexes: map[queend.QueueID]*keyIndex{}, DrainSignal: make(chan struct{}, 1),
 	}
 }
@@ -67,7 +66,6 @@ type PushItem struct {
 	Terms        Terms
 	Jobs         bool      // a queue that does not exist is created with the preset for jobs
 	id           queend.ID // the message id; zero: a new one is minted
-	clientsID    bool      // see SetClientsID
 	encrypted    bool      // Payload is already encrypted
 	byClient     bool      // the client, not the broker, has encrypted Payload
 	confidential bool      // see MarkConfidential
@@ -86,11 +84,8 @@ func MarkConfidential(it *PushItem) { it.confidential = true }
 // KeepPartition makes a push store an item in the partition that it names, even in a pool.
 func KeepPartition(it *PushItem) { it.placed = true }
 
-// SetID makes a push store an item under a message id that was promised earlier.
+// SetID makes a push store an item under a message id that was promised earlier, or that the client has chosen.
 func SetID(it *PushItem, id queend.ID) { it.id = id }
-
-// SetClientsID is SetID for an id that the client has chosen, and so may send again.
-func SetClientsID(it *PushItem, id queend.ID) { it.id, it.clientsID = id, true }
 
 func (it PushItem) delayed() bool  { return it.Delay != nil }
 func (it PushItem) hasTerms() bool { return it.Terms != Terms{} }
@@ -118,7 +113,7 @@ type PushResult struct {
 	Error  string
 
 	DeliverAt int64  // with PushScheduled; in wall time
-	Partition string // with PushQueued and PushDuplicate, if the broker has chosen it (FL6)
+	Partition string // with PushQueued and PushDuplicate, if the broker has chosen it (P1)
 }
 
 func (r PushResult) failed() bool { return r.Status == PushFailed }

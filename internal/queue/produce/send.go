@@ -51,11 +51,6 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		return nil, err
 	}
 	defer release()
-	if anyPacked(r.Items) {
-		if err := svc.AllowPacked(ctx); err != nil {
-			return nil, err
-		}
-	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
 	for err = errIndexing; err == errIndexing || err == errFrozen; {
 		svc.Locked(func() { err = x.commit() })
@@ -81,9 +76,6 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 	if err := r.prepare(); err != nil {
 		return nil, err
-	}
-	if anyPacked(r.Items) {
-		return nil, engine.ErrMustWait
 	}
 	size, err := checkItems(r.Items)
 	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {

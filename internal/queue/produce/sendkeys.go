@@ -82,7 +82,7 @@ func (x *sending) addKeyed(p *PushPlan, index *keyIndex) (*state.RowSet, error) 
 		return nil, engine.Refuse(engine.CodeOverloaded,
 			fmt.Sprintf("the key-value store, which holds the deduplication ids, is full: raise QUEEN_KV_MAX_MB above %d", limit>>20))
 	}
-	return &state.RowSet{Row: row}, x.svc.RequireFormat(state.FormatKeyed)
+	return &state.RowSet{Row: row}, nil
 }
 
 // forgetKeysStep is how many rows ForgetKeys removes in one hold of the lock.

@@ -113,7 +113,7 @@ func (svc *Service) commitStep(step *migrationStep, key state.Key, end int64) er
 	var lsn queend.LSN
 	svc.LockedFor(engine.JobSpool, func() {
 		pending, failed := svc.ensureSpoolQueue()
-		rec := svc.beginSpooling()
+		rec := svc.Begin()
 		addMessages(rec, pending, step.pending)
 		addMessages(rec, failed, step.failed)
 		rec.Add(&state.RowSet{Row: state.Row{

@@ -30,12 +30,12 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
 	var id queend.ID
-	encrypts, partitions := make([]bool, len(items)), make([]string, len(items))
+	encrypts := make([]bool, len(items))
 	svc.Locked(func() {
 		svc.lastSpooled = max(svc.Begin().Timestamp, svc.lastSpooled+1)
 		id = svc.NextMessageID(id, svc.lastSpooled)
 		for i := range items {
-			encrypts[i], partitions[i] = svc.State.Encrypts(tenant, items[i].Queue), svc.spooledPartition(tenant, &items[i])
+			encrypts[i] = svc.State.Encrypts(tenant, items[i].Queue)
 		}
 	})
 	var spooled []segment.Message
@@ -49,7 +49,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
 			continue
 		}
-		rec := SpoolRecord{Tenant: tenant, Queue: it.Queue, Partition: partitions[i], Message: *m}
+		rec := SpoolRecord{Tenant: tenant, Queue: it.Queue, Partition: it.Partition, Message: *m}
 		spooled = append(spooled, queueMessage(m.ID, rec.Encode()))
 	}
 	svc.appendPending(spooled)

@@ -29,22 +29,12 @@ func (svc *Service) appendPending(messages []segment.Message) {
 		}
 		svc.Locked(func() {
 			pending, _ := svc.ensureSpoolQueue()
-			rec := svc.beginSpooling()
+			rec := svc.Begin()
 			addMessages(rec, pending, messages[:n])
 			svc.Commit(rec)
 		})
 		messages = messages[n:]
 	}
-}
-
-// beginSpooling starts a record that adds to the spool. Version 0.4.0 drains the spool queue only in a cluster, so it
-// must not open a single node that has used it. The caller holds the lock.
-func (svc *Service) beginSpooling() *state.Record {
-	rec := svc.Begin()
-	if svc.Replica == nil {
-		rec.Format = state.FormatOffsets
-	}
-	return rec
 }
 
 // HasSpooled reports whether pushes wait in the spool. The caller holds the lock.

@@ -29,7 +29,6 @@ type staging struct {
 	bytes    int           // counted against Config.EntryMaxBytes
 	minted   queend.ID     // the last message id
 	tooLarge bool          // the messages exceed that limit
-	hasTerms bool
 }
 
 // stagingBasis is the state that a staged push depends on.
@@ -51,7 +50,7 @@ const (
 func (x *largePush) stage(at []int32) (stored bool, err error) {
 	s, sample := staging{largePush: x}, &x.items[at[0]]
 	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, sample) })
-	if _, spreads := sample.poolOf(&s.basis.opts); spreads || s.basis.maintenance {
+	if _, isJob := sample.poolOf(&s.basis.opts); isJob || s.basis.maintenance {
 		return false, nil
 	}
 	firsts := s.firstOfEachID(at)
@@ -156,7 +155,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 	}
 	p.encode(&s.encoder, tg)
 	s.count, s.texts = s.count+len(tg.items), p.texts
-	s.bytes, s.minted, s.tooLarge, s.hasTerms = tg.bytes, tg.minted, tg.tooLarge, s.hasTerms || tg.hasTerms
+	s.bytes, s.minted, s.tooLarge = tg.bytes, tg.minted, tg.tooLarge
 	return true, nil
 }
 
@@ -169,7 +168,6 @@ func (s *staging) commit(sample *PushItem) (valid bool) {
 	}
 	rec := p.rec
 	if s.count > 0 && !s.tooLarge {
-		tg.hasTerms = s.hasTerms
 		p.announce(tg, s.count)
 		if from := stagingPrefix - rec.Size(); from >= 0 {
 			copy(s.encoder.Buf[from:], rec.Encoder.Buf)

@@ -30,7 +30,6 @@ type target struct {
 	delayed  []plannedItem  // the items that become timers, which take no offset
 	bytes    int
 	tooLarge bool // the items exceed the size limit, so none is stored
-	hasTerms bool // one of items has
 
 	// seen is a hash table with linear probing, built once there are more than fewItems. A slot
 	// holds an index into items plus one, or 0. It is at most half full.
@@ -56,7 +55,6 @@ const fewItems = 8
 func (tg *target) append(item *plannedItem, size int) {
 	tg.items = append(tg.items, *item)
 	tg.bytes += size
-	tg.hasTerms = tg.hasTerms || item.terms != Terms{}
 	switch n := len(tg.items); {
 	case n <= fewItems:
 	case 2*n <= len(tg.seen):

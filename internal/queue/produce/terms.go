@@ -51,8 +51,6 @@ func (svc *Service) AcceptTerms(tenant queend.ID, queue string, t Terms) (Terms,
 		return Terms{TTLSeconds: t.TTLSeconds}, errPriority
 	case t.TTLSeconds < 0 || t.TTLSeconds > state.MaxTTLSeconds:
 		return Terms{}, errTTL
-	case t.TTLSeconds > 0: // the option priorities has needed that format already
-		return t, svc.RequireFormat(state.FormatSteady)
 	}
 	return t, nil
 }

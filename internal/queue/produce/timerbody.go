@@ -26,7 +26,7 @@ type TimerBody struct {
 
 const (
 	timerBodyVersion = 1
-	movedBodyVersion = 2 // needs state.FormatSteady
+	movedBodyVersion = 2 // since format 5
 )
 
 // DecodeTimerBody reads a message of state.TimersQueue. The body aliases it.
@@ -75,9 +75,8 @@ func (svc *Service) AddTimer(rec *state.Record, timer state.Timer, body *TimerBo
 }
 
 // MoveTimer is AddTimer for a timer that only gets a new copy of its body, and keeps the time of its last
-// change. The caller has checked that state.FormatSteady may be used.
+// change.
 func (svc *Service) MoveTimer(rec *state.Record, timer state.Timer, body *TimerBody) {
-	rec.Format = max(rec.Format, state.FormatSteady)
 	svc.addTimer(rec, timer, body, movedBodyVersion)
 }
 

@@ -22,7 +22,7 @@ func (svc *Service) idleTime(p *state.Partition) int64 {
 	switch {
 	case q.Options.PartitionIdleSeconds > 0:
 		return q.Options.PartitionIdleSeconds * state.Second
-	case q.Options.Parallel, p.InPool(), engine.IsSQSFIFO(q): // a standard SQS queue has pools
+	case q.Options.Parallel, engine.IsSQSFIFO(q): // a standard SQS queue is parallel
 		return shortIdleTime
 	}
 	return svc.longIdleTime()
@@ -121,7 +121,7 @@ func (svc *Service) removeOrWatch(parts []*state.Partition) {
 		}
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(ends), state.CompareQueues) {
-		if !q.IsInternal() && svc.RequireFormat(state.FormatKeyed) == nil {
+		if !q.IsInternal() {
 			svc.State.RaiseFirstOffset(rec, q, ends[q])
 		}
 	}
@@ -131,9 +131,6 @@ func (svc *Service) removeOrWatch(parts []*state.Partition) {
 // noteConsumers records which groups have had a delivery from a partition that rec removes, so that they are not taken
 // for unused (S7). noted has the groups that rec has already dealt with.
 func (svc *Service) noteConsumers(rec *state.Record, p *state.Partition, noted map[*state.Group]bool) {
-	if svc.RequireFormat(state.FormatKeyed) != nil {
-		return // cluster version 1 has no rows
-	}
 	for cur := range p.Cursors.All() {
 		g := svc.State.Groups[cur.Group]
 		if g == nil || cur.LastDelivery == 0 || noted[g] {

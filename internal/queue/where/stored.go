@@ -12,8 +12,8 @@ import (
 // that it has asked for. A filter with !exists or a largeInteger therefore has this mark, and needs format 6.
 const extendedMark = "6:"
 
-// Extended reports whether storing the filter needs data format 6.
-func (f *Filter) Extended() bool {
+// extended reports whether storing the filter needs data format 6.
+func (f *Filter) extended() bool {
 	return slices.ContainsFunc(f.conditions, func(c condition) bool {
 		return c.op == opAbsent || contains(c.value, func(largeInteger) bool { return true })
 	})
@@ -21,7 +21,7 @@ func (f *Filter) Extended() bool {
 
 // Stored returns the text that Load reads. It is part of the data format.
 func (f *Filter) Stored() string {
-	if f.Extended() {
+	if f.extended() {
 		return extendedMark + f.canonical
 	}
 	return listOf(f.conditions, toJSON)

@@ -13,33 +13,6 @@ import (
 	"queend/internal/cli/exit"
 )
 
-// spread makes q a spread queue.
-func (s *testBroker) spread() {
-	s.post("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"spreadPartitions": 100}})
-}
-
-func TestAnImportKeepsThePartitionsOfASpreadQueue(t *testing.T) {
-	t.Parallel()
-	source, target := newTestBroker(t), newTestBroker(t)
-	for _, partition := range []string{"Default", "x~"} {
-		source.do("push q -id m -partition " + partition + " 1 2 3")
-		source.do("pop q -group g -mode all -ack -partition " + partition)
-	}
-	source.spread()
-	export := source.do("export")
-	target.importLines(export)
-	assert.Equal(t, stripTimes(target.do("export")), stripTimes(export))
-}
-
-func TestPopTakesJobsFromSeveralPartitionsOfASpreadQueue(t *testing.T) {
-	t.Parallel()
-	s := newTestBroker(t)
-	s.spread()
-	s.do("push q 1 2 3 4 5")
-	assert.Equal(t, len(s.lines(s.do("pop q -n 3 -json"))), 3)
-	assert.Equal(t, len(s.lines(s.do("pop q -n 3 -partitions 1 -json"))), 1)
-}
-
 func TestPopLeavesTheNumberOfPartitionsToTheBroker(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)
@@ -72,20 +45,20 @@ func TestOneCommandMakesAQueueForJobs(t *testing.T) {
 func TestConfigureChangesNothingOnABrokerThatLacksAnOption(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reply := `{"options":{},"warnings":["spreadPartitions is ignored: there is no such option"]}`
+		reply := `{"options":{},"warnings":["maxRunSeconds is ignored: there is no such option"]}`
 		if r.Method == http.MethodPost {
 			var body struct {
 				DryRun  bool
 				Options map[string]any
 			}
 			assert.Check(t, json.NewDecoder(r.Body).Decode(&body))
-			assert.Check(t, body.DryRun || body.Options["spreadPartitions"] == nil, "the other options were applied")
+			assert.Check(t, body.DryRun || body.Options["maxRunSeconds"] == nil, "the other options were applied")
 		}
 		_, err := io.WriteString(w, reply)
 		assert.Check(t, err)
 	}))
 	defer older.Close()
 	s := &testBroker{T: t, url: older.URL}
-	s.refused(exit.Failure, "queue configure q -create spreadPartitions=4", "has no option spreadPartitions")
-	s.do("queue configure q -create -reset spreadPartitions")
+	s.refused(exit.Failure, "queue configure q -create maxRunSeconds=4", "has no option maxRunSeconds")
+	s.do("queue configure q -create -reset maxRunSeconds")
 }
