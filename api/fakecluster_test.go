@@ -34,7 +34,7 @@ func (l *fakeLog) Append([]byte) queend.LSN { return queend.LSN(l.last.Add(1)) }
 func (l *fakeLog) Last() queend.LSN         { return queend.LSN(l.last.Load()) }
 func (l *fakeLog) Durable() queend.LSN      { return l.Last() }
 func (l *fakeLog) Applied(lsn queend.LSN)   { l.last.Store(uint64(lsn)) }
-func (l *fakeLog) BeginTurn()               {}
+func (l *fakeLog) BeginCommitBatch()        {}
 func (l *fakeLog) EndTurn() error           { return l.Wait(context.Background(), 0) }
 func (l *fakeLog) Roll()                    {}
 func (l *fakeLog) Stats() log.Stats         { return log.Stats{} }

@@ -88,7 +88,7 @@ func (h *teams) addTeam(name string) *strings.Replacer {
 func (h *teams) park(req consume.PopRequest) {
 	h.t.Helper()
 	req.Tenant, req.Wait, req.TimeoutMS = state.DefaultTenant, true, 60000
-	turn := h.broker.BeginTurn()
+	turn := h.broker.BeginCommitBatch()
 	poll, err := turn.Pop(&req, func() {})
 	if err != nil {
 		h.t.Fatal(err)

@@ -89,7 +89,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Keyed, s.Windows, s.Steps = seed%2 == 0, seed%10 == 1, seed%10 == 2 || seed%10 == 3
 	s.PoolNames = seed%10 == 5 || seed%10 == 7
 	s.Flow = seed%10 == 4 || seed%10 == 7 || seed%10 == 9 || seed%20 == 3
-	s.Terms = seed%3 == 0 && !s.Windows
+	s.Priorities = seed%3 == 0 && !s.Windows
 	s.Individual = seed%7 < 2 && !s.Windows
 	if s.Filters = seed%13 < 3 && !s.Windows; s.Filters {
 		s.PopMaxBytes = 0 // the rules leave open how far a claim then examines

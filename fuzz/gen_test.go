@@ -40,7 +40,7 @@ func newGen(r *rand.Rand, h *harness) *gen {
 	if h.PoolNames {
 		g.parts, g.early = append(some(slices.Clone(poolNames)), ""), g.early+2
 	}
-	if h.Terms && !h.PoolNames {
+	if h.Priorities && !h.PoolNames {
 		g.queues, g.parts, g.early = g.queues[:min(len(g.queues), 2)], slices.Clone(partNames), max(g.early, 2)
 	}
 	if h.Filters {
@@ -93,7 +93,7 @@ func (g *gen) anyCommand() op {
 	if g.h.Offloads && g.oneIn(8) {
 		return maintainOp{}
 	}
-	if g.h.Terms && g.oneIn(3) {
+	if g.h.Priorities && g.oneIn(3) {
 		if o := g.outlive(); o != nil {
 			return o
 		}
@@ -108,8 +108,8 @@ func (g *gen) anyCommand() op {
 		return g.flow()
 	case g.h.Filters && g.oneIn(20):
 		return setFilterOp{pick(g.Rand, g.queues...), g.group(), g.between(1, len(filters)-1)}
-	case g.h.Terms && g.oneIn(20):
-		return g.terms()
+	case g.h.Priorities && g.oneIn(20):
+		return g.options()
 	case g.h.Windows && !g.oneIn(4):
 		return g.window()
 	case g.h.Steps:
@@ -179,8 +179,8 @@ func (g *gen) item() pushItem {
 	default:
 		it.Txn = pick(g.Rand, txnNames...)
 	}
-	if g.h.Terms {
-		g.addTerms(&it)
+	if g.h.Priorities {
+		g.addOptions(&it)
 	}
 	return it
 }
@@ -409,8 +409,8 @@ func (g *gen) configure() op {
 	if g.oneIn(3) {
 		o.Set = append(o.Set, state.Setting{Name: "retentionEnabled", Bool: true})
 	}
-	if g.h.Terms && !g.oneIn(8) {
-		o.Set = append(o.Set, g.termSettings()...)
+	if g.h.Priorities && !g.oneIn(8) {
+		o.Set = append(o.Set, g.optionSettings()...)
 	}
 	if g.h.Offloads && g.oneIn(2) {
 		o.Set = append(o.Set, state.Setting{Name: "offloadAfterSeconds", Int: pick(g.Rand, int64(0), 1, 60)})

@@ -35,7 +35,7 @@ type setup struct {
 	Steps           bool // the system clock is set now and then
 	PoolNames       bool // partitions have the names of pools, and pops limit what each gives
 	Flow            bool // groups have flow policies
-	Terms           bool // messages have priorities and lifetimes
+	Priorities      bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
 	Filters         bool // most named groups have a filter
 	Jobs            bool // there are commands about single jobs, and all jobs are looked up after each command

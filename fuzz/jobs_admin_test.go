@@ -89,7 +89,7 @@ func (r *jobRun) seek() {
 	r.log("seek %s to %d", g.name, to-startTime)
 	_, err := shortcut.SeekQueue(r.h.ctx, r.h.b.Admin, state.DefaultTenant, g.name, jobQueue, admin.SeekTarget{At: to})
 	r.must(err)
-	r.archive.note(g.name, r.now)
+	r.archive.add(g.name, r.now)
 	r.beginAt(g, to)
 }
 

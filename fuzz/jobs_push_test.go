@@ -32,11 +32,11 @@ func (r *jobRun) itemOf(j *modelJob) produce.PushItem {
 	item := produce.PushItem{
 		Queue: jobQueue, Partition: j.pool, TxnID: []byte(j.id), Payload: fmt.Appendf(nil, `{"matches":%t}`, j.matches),
 	}
-	item.Terms.Priority = j.priority
+	item.Options.Priority = j.priority
 	if j.expires != math.MaxInt64 {
-		item.Terms.TTLSeconds = int32((j.expires - r.now) / second)
+		item.Options.TTLSeconds = int32((j.expires - r.now) / second)
 	}
-	r.log("push %s to %s: %+v, %s", j.id, j.pool, item.Terms, item.Payload)
+	r.log("push %s to %s: %+v, %s", j.id, j.pool, item.Options, item.Payload)
 	return item
 }
 

@@ -49,7 +49,7 @@ func (m *jobModel) factsOf(t *task) facts {
 // noteDoomed notes the outcomes that a pop may have written.
 func (m *jobModel) noteDoomed() {
 	for _, t := range m.tasks(m.doomed) {
-		m.archive.note(t.group.name, min(t.expires, cmp.Or(t.cancelledAt(), state.Never)))
+		m.archive.add(t.group.name, min(t.expires, cmp.Or(t.cancelledAt(), state.Never)))
 	}
 	for _, t := range m.tasks(func(t *task) bool { return t.removed && t.cancelledAt() != 0 }) {
 		if len(t.life.ends) == 0 { // a cursor may yet pass its offset
@@ -207,7 +207,7 @@ func (r *jobRun) noteCancel(j *modelJob, t *task, before *job.Job, group string)
 	switch {
 	case before.Timer != "" && group == "":
 		j.removed, j.cancels[""] = true, r.now
-		r.archive.note("", r.now)
+		r.archive.add("", r.now)
 	case before.Timer != "":
 		j.cancels[group] = r.now
 	case before.State.Final():
@@ -218,9 +218,9 @@ func (r *jobRun) noteCancel(j *modelJob, t *task, before *job.Job, group string)
 	}
 }
 
-// followSweep checks that a cancel holds for as long as J6 says, and that no note stays longer than it must.
+// followSweep checks that a cancel holds for as long as J6 says, and that no annotation stays longer than it must.
 func (r *jobRun) followSweep() {
-	notes := r.h.notes()
+	annotations := r.h.annotations()
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
 		for group, since := range j.cancels {
@@ -230,7 +230,7 @@ func (r *jobRun) followSweep() {
 			isYoung := !j.removed && r.now < since+retentionOf(r.keepResults)
 			mustStay := isYoung || slices.ContainsFunc(tasks, r.running)
 			mayStay := mustStay || slices.ContainsFunc(tasks, (*task).pending)
-			stays := notes[noteAt{state.NoteCancel, jobQueue, group, at}]
+			stays := annotations[noteAt{state.Cancellation, jobQueue, group, at}]
 			r.require(stays == mustStay || stays == mayStay, "J6: the cancel of %v for %q stays: %t", j, group, stays)
 			if !stays {
 				for _, t := range those(tasks, r.doomed) {
@@ -242,7 +242,7 @@ func (r *jobRun) followSweep() {
 		}
 	}
 	for _, t := range r.tasks(func(t *task) bool { return !t.pending() && !r.running(t) }) {
-		stays := notes[noteAt{state.NoteProgress, jobQueue, t.group.name, place{t.partition, t.offset}}]
+		stays := annotations[noteAt{state.Progress, jobQueue, t.group.name, place{t.partition, t.offset}}]
 		r.require(!stays, "the progress of %v stays in memory", t)
 	}
 }

@@ -48,7 +48,7 @@ func (a *archive) trim(now, seconds int64) {
 	a.horizon = max(a.horizon, now-retentionOf(seconds)+millisecond)
 }
 
-func (a *archive) note(group string, at int64) {
+func (a *archive) add(group string, at int64) {
 	a.oldest[group] = min(cmp.Or(a.oldest[group], at), at)
 }
 
@@ -115,7 +115,7 @@ func (l *life) pass(at int64, r record, ends ...job.State) {
 	l.ends, l.endedAt, l.record, l.result = ends, at, r, ""
 	f := l.facts()
 	if r != noRecord && ends[0] != completed {
-		f.note(f.group, at)
+		f.add(f.group, at)
 	}
 }
 
@@ -144,7 +144,7 @@ func (l *life) reopen() {
 // link follows the replay of a dead letter into its own queue.
 func (l *life) link(to *life, now int64) {
 	f := l.facts()
-	f.note(f.group, now)
+	f.add(f.group, now)
 	to.first = cmp.Or(l.first, l)
 	for _, from := range []*life{to.first, l} {
 		mayBeForgotten := from != l && l.facts().pushed <= f.horizon

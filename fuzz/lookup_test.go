@@ -56,19 +56,19 @@ func (h *harness) verifyListings(scope job.Scope, known []job.Job) error {
 	return nil
 }
 
-// noteAt names a note in the broker's memory.
+// noteAt names an annotation in the broker's memory.
 type noteAt struct {
-	kind         state.NoteKind
+	kind         state.AnnotationKind
 	queue, group string
 	place
 }
 
 // notes returns those about messages whose partitions exist.
-func (h *harness) notes() map[noteAt]bool {
+func (h *harness) annotations() map[noteAt]bool {
 	svc, all := h.b.Offloader, map[noteAt]bool{}
 	svc.Locked(func() {
-		for _, kind := range []state.NoteKind{state.NoteCancel, state.NoteProgress} {
-			for n := range svc.State.NotesFrom(state.NoteKey{Kind: kind}) {
+		for _, kind := range []state.AnnotationKind{state.Cancellation, state.Progress} {
+			for n := range svc.State.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
 				if p := svc.State.Partitions.Peek(n.At.Partition); p != nil {
 					all[noteAt{kind, p.Queue.Name, n.Group, place{p.Name, n.At.Offset}}] = true
 				}
@@ -78,7 +78,7 @@ func (h *harness) notes() map[noteAt]bool {
 	return all
 }
 
-// verifyNothingIsLeft deletes some queues, after which no note and no outcome may be left.
+// verifyNothingIsLeft deletes some queues, after which no annotation and no outcome may be left.
 func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
 	for _, name := range queues {
 		if _, err := h.b.Admin.DeleteQueue(h.ctx, state.DefaultTenant, name); err != nil {
@@ -89,11 +89,11 @@ func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
 	svc := h.b.Offloader
 	svc.Locked(func() {
 		for _, q := range svc.State.Queues {
-			if owner := q.ShelvesOwner(); owner != 0 && svc.State.Queues[owner] == nil {
+			if owner := q.OutcomeOwner(); owner != 0 && svc.State.Queues[owner] == nil {
 				err = fmt.Errorf("J5: the outcomes of queue %d are left", owner)
 			}
 		}
-		if n := svc.State.Notes.Len(); n > 0 {
+		if n := svc.State.JobAnnotations.Len(); n > 0 {
 			err = fmt.Errorf("%d notes are left", n)
 		}
 	})

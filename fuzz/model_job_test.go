@@ -113,7 +113,7 @@ func (l groupPartition) conflateBefore(end int) {
 
 // move notes what a seek does. It is called before the cursor is replaced.
 func (l groupPartition) move(target int, now int64) {
-	l.p.q.archive.note(l.g.name, now)
+	l.p.q.archive.add(l.g.name, now)
 	for off := range l.p.end() {
 		switch life := l.life(off); {
 		case off >= target:
@@ -129,7 +129,7 @@ func (l groupPartition) move(target int, now int64) {
 
 // reposition is move for a position, which says nothing about the messages that it passes (J2).
 func (l groupPartition) reposition(target int, now int64) {
-	l.p.q.archive.note(l.g.name, now)
+	l.p.q.archive.add(l.g.name, now)
 	l.p.q.archive.doubt(l.g.name, now+state.Hour+millisecond)
 	if target > l.p.end() { // it passes messages that have yet to be pushed
 		l.p.q.archive.doubt(l.g.name, state.Never)
@@ -314,19 +314,19 @@ func (m *model) takeOut(l groupPartition, off int) {
 	l.g.set(l.p, r, m.timestamp())
 }
 
-// followSweep checks that a cancel holds for as long as J6 says, and that no note stays longer than it must.
+// followSweep checks that a cancel holds for as long as J6 says, and that no annotation stays longer than it must.
 func (h *harness) followSweep() error {
 	if !h.Jobs {
 		return nil
 	}
-	notes, now := h.notes(), h.m.clock()
+	annotations, now := h.annotations(), h.m.clock()
 	for _, q := range h.m.queues {
 		for _, p := range q.order {
 			if !h.hasPartition(p) { // the same round has removed it
 				continue
 			}
 			for _, msg := range p.msgs[p.first:] {
-				if err := p.followSweep(msg, notes, now); err != nil {
+				if err := p.followSweep(msg, annotations, now); err != nil {
 					return fmt.Errorf("%s/%s:%d: %w", q.name, p.name, msg.off, err)
 				}
 			}
@@ -341,7 +341,7 @@ func (h *harness) hasPartition(p *mPart) (has bool) {
 	return has
 }
 
-func (p *mPart) followSweep(msg *mMsg, notes map[noteAt]bool, now int64) error {
+func (p *mPart) followSweep(msg *mMsg, annotations map[noteAt]bool, now int64) error {
 	q, at := p.q, place{p.name, offset(msg.off)}
 	// The broker does not read where a group without a cursor starts.
 	unfinished := func(name string) (surely, maybe bool) {
@@ -361,7 +361,7 @@ func (p *mPart) followSweep(msg *mMsg, notes map[noteAt]bool, now int64) error {
 			surely, maybe := unfinished(name)
 			mustStay, mayStay = mustStay || surely, mayStay || maybe
 		}
-		stays := notes[noteAt{state.NoteCancel, q.name, group, at}]
+		stays := annotations[noteAt{state.Cancellation, q.name, group, at}]
 		if stays != mustStay && stays != mayStay {
 			return fmt.Errorf("J6: the cancel for %q stays: %t", group, stays)
 		}
@@ -370,7 +370,7 @@ func (p *mPart) followSweep(msg *mMsg, notes map[noteAt]bool, now int64) error {
 		}
 	}
 	for name := range msg.lives {
-		if _, maybe := unfinished(name); !maybe && notes[noteAt{state.NoteProgress, q.name, name, at}] {
+		if _, maybe := unfinished(name); !maybe && annotations[noteAt{state.Progress, q.name, name, at}] {
 			return fmt.Errorf("the progress for %q stays in memory", name)
 		}
 	}

@@ -84,8 +84,8 @@ func (l *mDeadLetter) matches(d *deadletter.DeadLetter) error {
 		return fmt.Errorf("error %q, %d retries, %d attempts, want %q, %d, %d", d.Error, d.RetryCount, d.Attempts, l.text, l.retries, l.attempts)
 	case d.LastError != l.last:
 		return fmt.Errorf("last error %q, want %q", d.LastError, l.last)
-	case int32(d.Priority) != l.msg.terms.Priority:
-		return fmt.Errorf("priority %d, want %d", d.Priority, l.msg.terms.Priority)
+	case int32(d.Priority) != l.msg.options.Priority:
+		return fmt.Errorf("priority %d, want %d", d.Priority, l.msg.options.Priority)
 	case d.Encrypted != l.msg.encrypted:
 		return fmt.Errorf("encrypted %v, want %v", d.Encrypted, l.msg.encrypted)
 	case d.EnqueuedAt < l.msg.time-millisecond || d.EnqueuedAt > l.msg.time+millisecond:
@@ -131,7 +131,7 @@ func containsDeadLetter(all []*mDeadLetter, l *mDeadLetter) bool {
 // replay pushes a dead letter again and removes it. It returns nil if the destination already has
 // the id. An empty txn means the message id.
 func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string) *mMsg {
-	it := pushItem{Queue: queue, Part: part, Txn: txn, Priority: l.msg.terms.Priority}
+	it := pushItem{Queue: queue, Part: part, Txn: txn, Priority: l.msg.options.Priority}
 	now := m.timestamp()
 	if txn != "" {
 		if dup, _ := m.inWindow(it, now); dup != nil {

@@ -456,8 +456,8 @@ func (msg *mMsg) matches(d *consume.Delivered, attempt int64) error {
 		return fmt.Errorf("headers %s, want %s", d.Headers, msg.headers)
 	case d.HasProducer != (msg.producer != nil) || msg.producer != nil && string(d.Producer) != *msg.producer:
 		return fmt.Errorf("producer %q, want %v", d.Producer, msg.producer)
-	case int32(d.Priority) != msg.terms.Priority || int32(d.TTLSeconds) != msg.terms.TTLSeconds:
-		return fmt.Errorf("priority %d and lifetime %d, want %+v", d.Priority, d.TTLSeconds, msg.terms)
+	case int32(d.Priority) != msg.options.Priority || int32(d.TTLSeconds) != msg.options.TTLSeconds:
+		return fmt.Errorf("priority %d and lifetime %d, want %+v", d.Priority, d.TTLSeconds, msg.options)
 	case d.TraceID != msg.trace:
 		return fmt.Errorf("trace id %s, want %s", d.TraceID, msg.trace)
 	case d.Time < msg.time-millisecond || d.Time > msg.time+millisecond:

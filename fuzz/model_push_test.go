@@ -95,7 +95,7 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 	q.grown = true
 	msg := &mMsg{
 		off: p.end(), time: now, txn: it.Txn, payload: it.payload(), headers: it.headers(), producer: producer,
-		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts, terms: m.accept(it).terms(),
+		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts, options: m.accept(it).options(),
 		lives: map[string]*life{}, cancels: map[string]int64{},
 	}
 	if msg.createdAt = now + m.system.wrongBy; len(p.msgs) > 0 {

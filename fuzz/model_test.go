@@ -94,7 +94,7 @@ type mMsg struct {
 	trace     queend.ID
 	producer  *string
 	encrypted bool
-	terms     produce.Terms
+	options   produce.MessageOptions
 	only      string // the group that it is reserved for (A13), or ""
 
 	lives   map[string]*life // by group

@@ -154,7 +154,7 @@ func (o txnOp) run(h *harness) error {
 	riders := h.m.newRiders(o.Riders)
 	got, ridden, err := h.b.TransactionWith(h.ctx, state.DefaultTenant, o.Producer, ops, required, riders.request)
 	isBad := func(p txnPart) bool { return p.ack != nil && refusesResult(p.ack, len(required) > 0) }
-	if slices.ContainsFunc(parts, isBad) || h.m.refusesTerms(pushes, o.Riders.Timers) {
+	if slices.ContainsFunc(parts, isBad) || h.m.refusesOptions(pushes, o.Riders.Timers) {
 		return wantNoCommit(got.Success, err)
 	}
 	if refusal(err) == engine.CodeQueueFull {

@@ -73,7 +73,7 @@ func (o eraseOp) run(h *harness) error {
 	}
 	want := erase.Result{
 		ID: got.ID, Partitions: int64(len(parts)), DeadLetters: int64(len(letters)), Timers: int64(len(timers)),
-		Results: got.Results, // the model does not know when outcomes leave their shelves
+		Results: got.Results, // the model does not know when outcomes leave their outcome partitions
 	}
 	for _, p := range parts {
 		want.Messages += int64(p.end() - p.start)

@@ -185,7 +185,7 @@ func (m *model) cancel(q *mQueue, name jobName, group string, before []followed)
 	}
 	if group == "" && !slices.ContainsFunc(before, func(f followed) bool { return f.Timer == "" }) {
 		q.cancelledTimers[name] = now
-		q.archive.note("", now)
+		q.archive.add("", now)
 	}
 }
 

@@ -133,7 +133,7 @@ func (o cycleOp) run(h *harness) error {
 		return nil
 	}
 	got, err := h.b.Streams.Cycle(h.ctx, state.DefaultTenant, nil, c)
-	if m.refusesTerms(o.Pushes, nil) {
+	if m.refusesOptions(o.Pushes, nil) {
 		return wantNoCommit(got.Status == consume.CycleCommitted, err)
 	}
 	want, state := o.decide(m, l, c.Ack)

@@ -110,7 +110,7 @@ func (o pushOp) requests() (items []produce.PushItem) {
 
 func (o pushOp) run(h *harness) error {
 	got, err := h.b.Producer.Push(h.ctx, nil, state.DefaultTenant, o.Producer, o.requests())
-	if h.m.refusesTerms(o.Items, nil) {
+	if h.m.refusesOptions(o.Items, nil) {
 		return wantRefusal("push", err, engine.CodeBadRequest)
 	}
 	if h.m.rejects(o.Items, true) {
@@ -132,7 +132,7 @@ func (o pushOp) run(h *harness) error {
 }
 
 func (it pushItem) request() produce.PushItem {
-	r := produce.PushItem{Queue: it.Queue, Partition: it.Part, Payload: []byte(it.payload()), Terms: it.terms()}
+	r := produce.PushItem{Queue: it.Queue, Partition: it.Part, Payload: []byte(it.payload()), Options: it.options()}
 	if it.Txn != "" {
 		r.TxnID = []byte(it.Txn)
 	}

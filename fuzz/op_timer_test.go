@@ -22,7 +22,7 @@ func timerRequests(items []timerItem) (ops []timer.Op) {
 		push := it.Message.request()
 		op := timer.Op{
 			Cancel: it.Cancel, Queue: push.Queue, Key: it.Key, TxnID: push.TxnID,
-			Delay: it.Seconds * second, Partition: push.Partition, Payload: push.Payload, Headers: push.Headers, Terms: push.Terms,
+			Delay: it.Seconds * second, Partition: push.Partition, Payload: push.Payload, Headers: push.Headers, Options: push.Options,
 		}
 		if it.Recurs {
 			op.Cron = "* * * * *"
@@ -40,7 +40,7 @@ type timersOp struct {
 
 func (o timersOp) run(h *harness) error {
 	got, err := h.b.Timers.Apply(h.ctx, state.DefaultTenant, o.Producer, timerRequests(o.Items))
-	if h.m.refusesTerms(nil, o.Items) {
+	if h.m.refusesOptions(nil, o.Items) {
 		return wantNoCommit(true, err)
 	}
 	if err != nil {
@@ -147,7 +147,7 @@ func (h *harness) verifyTimers() error {
 		}
 		t.id, t.deliverAt = cmp.Or(t.id, got.MessageID), cmp.Or(t.deliverAt, got.DeliverAt)
 		if got.MessageID != t.id || got.DeliverAt != t.deliverAt || !near(got.DeliverAt, t.due) || string(got.TxnID) != t.item.Txn || got.Attempts != 0 || got.Encrypted != t.encrypted ||
-			got.Terms != t.item.terms() {
+			got.Options != t.item.options() {
 			return fmt.Errorf("timer %+v, want %+v", *got, *t)
 		}
 	}

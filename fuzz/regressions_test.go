@@ -207,7 +207,7 @@ var seedsThatFoundSomething = []uint64{
 func TestSeedsThatFoundSomething(t *testing.T) {
 	for _, seed := range seedsThatFoundSomething {
 		check(t, seed, 60, func(s *setup) {
-			s.Keyed, s.PoolNames, s.Flow, s.Terms, s.Individual = false, false, false, false, false
+			s.Keyed, s.PoolNames, s.Flow, s.Priorities, s.Individual = false, false, false, false, false
 		})
 	}
 }
@@ -263,7 +263,7 @@ func TestX14_APositionAfterItsCursorWasForgottenKeepsNoDelivery(t *testing.T) {
 
 func TestFL37_APopMayLeaveAPartitionWhoseHeadsItPassesBesideAnotherPop(t *testing.T) {
 	s := onDisk
-	s.Terms, s.TailBytes, s.SegmentBytes, s.CheckpointBytes = true, 4000, 4000, 2000
+	s.Priorities, s.TailBytes, s.SegmentBytes, s.CheckpointBytes = true, 4000, 4000, 2000
 	waiting := func(batch, partitions int, timeoutMS int64) op {
 		return popping("all", func(c *popCall) { c.Batch, c.Partitions, c.Wait, c.TimeoutMS = batch, partitions, true, timeoutMS })
 	}

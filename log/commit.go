@@ -40,7 +40,7 @@ func (l *Log) Stats() Stats {
 	return s
 }
 
-// run is the background committer, for records appended outside a commit batch (see BeginTurn). It
+// run is the background committer, for records appended outside a commit batch (see BeginCommitBatch). It
 // exits after Close or the first failure.
 func (l *Log) run() {
 	defer close(l.stopped)
@@ -118,9 +118,9 @@ func (l *Log) Sync() (err error) {
 	return err
 }
 
-// BeginTurn starts a commit batch (a "turn"), for a goroutine that appends for many requests and
+// BeginCommitBatch starts a commit batch (a "turn"), for a goroutine that appends for many requests and
 // then commits them itself. Until EndTurn, no Append on any goroutine wakes the committer.
-func (l *Log) BeginTurn() { l.turns.Add(1) }
+func (l *Log) BeginCommitBatch() { l.turns.Add(1) }
 
 // EndTurn ends a commit batch and returns when all records appended so far are durable, as
 // Config.Sync defines it. It commits on the caller's goroutine if needed. An error is the failure

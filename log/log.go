@@ -133,7 +133,7 @@ type Log struct {
 	wake    chan struct{}  // wakes the committer
 
 	durable atomic.Uint64 // the highest LSN whose waiters have been released
-	turns   atomic.Int32  // open commit batches (see BeginTurn)
+	turns   atomic.Int32  // open commit batches (see BeginCommitBatch)
 
 	mu       sync.Mutex
 	last     queend.LSN

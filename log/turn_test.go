@@ -12,7 +12,7 @@ func TestEndTurnCommitsRecordsOfAllGoroutines(t *testing.T) {
 	d := newDisk(t)
 	l, _ := d.open(t)
 	for range 100 {
-		l.BeginTurn()
+		l.BeginCommitBatch()
 		mine := l.Append(record(l.Last() + 1))
 		others := l.Append(record(mine + 1)) // as another goroutine would
 		if l.Durable() >= mine {
@@ -37,7 +37,7 @@ func TestTurnsAndWaitersTogetherLoseNoWake(t *testing.T) {
 		wg.Go(func() {
 			for range 500 {
 				if n < 3 {
-					l.BeginTurn()
+					l.BeginCommitBatch()
 					lsn := l.Append(nil)
 					if err := l.EndTurn(); err != nil || l.Durable() < lsn {
 						t.Errorf("LSN %d, durable %d: %v", lsn, l.Durable(), err)
@@ -59,7 +59,7 @@ func TestATurnEndsWithTheFailureOfItsCommit(t *testing.T) {
 	d.c.OnFail = func(err error) { told <- err }
 	l, _ := d.open(t)
 	broken := errors.New("broken")
-	l.BeginTurn()
+	l.BeginCommitBatch()
 	l.files.hook = func(string, string) error { return broken }
 	lsn := l.Append(record(1))
 	if err := l.EndTurn(); !errors.Is(err, broken) {

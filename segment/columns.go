@@ -34,7 +34,7 @@ type columns struct {
 	traces    []queend.ID
 	producers []uint32
 	headers   []uint32
-	terms     []uint64 // per message; empty if none has flagTerms
+	options   []uint64 // per message; empty if none has flagOptions
 	prodBytes []byte
 	headBytes []byte
 }
@@ -63,8 +63,8 @@ func (c *columns) parse(block []byte, n int) bool {
 	c.parseFixed(&p)
 	c.producers = c.parseLengths(&p, c.producers, flagProducer, MaxProducer)
 	c.headers = c.parseLengths(&p, c.headers, flagHeaders, MaxHeaders)
-	if c.terms = c.terms[:0]; used&flagTerms != 0 {
-		c.parseTerms(&p)
+	if c.options = c.options[:0]; used&flagOptions != 0 {
+		c.parseOptions(&p)
 	}
 	if p.bad {
 		return false
@@ -77,7 +77,7 @@ func (c *columns) parse(block []byte, n int) bool {
 
 // size returns the memory use of the columns, excluding the block.
 func (c *columns) size() int {
-	return 8*cap(c.times) + 16*(cap(c.ids)+cap(c.traces)) + 8*(cap(c.payloads)+cap(c.terms)) + 48*cap(c.blocks) +
+	return 8*cap(c.times) + 16*(cap(c.ids)+cap(c.traces)) + 8*(cap(c.payloads)+cap(c.options)) + 48*cap(c.blocks) +
 		4*(cap(c.txns)+cap(c.packedAt)+cap(c.producers)+cap(c.headers))
 }
 
@@ -199,16 +199,16 @@ func (c *columns) parseFixed(p *parser) {
 	}
 }
 
-// parseTerms reads the priorities and lifetimes.
-func (c *columns) parseTerms(p *parser) {
+// parseOptions reads the priorities and lifetimes.
+func (c *columns) parseOptions(p *parser) {
 	for _, f := range c.flags {
-		var terms uint64
-		if f&flagTerms != 0 {
-			if terms = p.uvarint(); terms>>8 > math.MaxUint32 {
+		var options uint64
+		if f&flagOptions != 0 {
+			if options = p.uvarint(); options>>8 > math.MaxUint32 {
 				p.fail()
 			}
 		}
-		c.terms = append(c.terms, terms)
+		c.options = append(c.options, options)
 	}
 }
 
@@ -243,8 +243,8 @@ func (c *columns) message(i int, first queend.Offset, arena []byte) (Message, []
 		Offset: first + queend.Offset(i), Time: c.times[i], ID: c.ids[i], TraceID: c.traces[i],
 		HasProducer: f&flagProducer != 0, Encrypted: f&flagEncrypted != 0,
 	}
-	if f&flagTerms != 0 {
-		m.Priority, m.TTLSeconds = uint8(c.terms[i]), uint32(c.terms[i]>>8)
+	if f&flagOptions != 0 {
+		m.Priority, m.TTLSeconds = uint8(c.options[i]), uint32(c.options[i]>>8)
 	}
 	at := len(arena)
 	arena = c.appendTxn(arena, i)

@@ -41,7 +41,7 @@
 //	traces       16 bytes for each message that has one
 //	producers    uv, length for each message that has one
 //	headers      uv, length for each message that has them
-//	terms        uv TTL<<8|priority for each message that has either; needs data format 5
+//	options        uv TTL<<8|priority for each message that has either; needs data format 5
 //	bytes        of the transaction ids, then producers, then headers
 //
 // The payloads of a stripe form one stream, which is split into blocks between messages. A payload
@@ -120,8 +120,8 @@ const (
 	flagVerbatim // the transaction id is stored verbatim
 	// With neither flag, the transaction id is the text of the message id.
 
-	flagTerms  // it has a priority or a lifetime
-	flagsKnown = 1<<iota - 1
+	flagOptions // it has a priority or a lifetime
+	flagsKnown  = 1<<iota - 1
 )
 
 var (

@@ -19,7 +19,7 @@ type stripeBuilder struct {
 	flags, times, ids, payloadLengths []byte
 	txnLengths, packed, traces        []byte
 	producerLengths, headerLengths    []byte
-	terms, txns, producers, headers   []byte
+	options, txns, producers, headers []byte
 
 	lastTime int64
 	runFrom  queend.ID // first id of the open sequence in ids
@@ -42,7 +42,7 @@ func (s *stripeBuilder) reset(p queend.PartitionID, first queend.Offset) {
 	s.partition, s.first, s.n = p, first, 0
 	for _, b := range []*[]byte{
 		&s.flags, &s.times, &s.ids, &s.payloadLengths, &s.txnLengths, &s.packed, &s.traces,
-		&s.producerLengths, &s.headerLengths, &s.terms, &s.txns, &s.producers, &s.headers,
+		&s.producerLengths, &s.headerLengths, &s.options, &s.txns, &s.producers, &s.headers,
 		&s.raw, &s.blocks, &s.stored,
 	} {
 		*b = (*b)[:0]
@@ -55,7 +55,7 @@ func (s *stripeBuilder) reset(p queend.PartitionID, first queend.Offset) {
 func (s *stripeBuilder) columnBytes() int {
 	return len(s.flags) + len(s.times) + len(s.ids) + len(s.payloadLengths) + len(s.txnLengths) +
 		len(s.packed) + len(s.traces) + len(s.producerLengths) + len(s.headerLengths) +
-		len(s.terms) + len(s.txns) + len(s.producers) + len(s.headers) + len(s.blocks)
+		len(s.options) + len(s.txns) + len(s.producers) + len(s.headers) + len(s.blocks)
 }
 
 // fits reports whether m fits into the stripe.
@@ -87,9 +87,9 @@ func (s *stripeBuilder) add(m *Message) {
 		s.headerLengths = binary.AppendUvarint(s.headerLengths, uint64(len(m.Headers)))
 		s.headers = append(s.headers, m.Headers...)
 	}
-	if terms := uint64(m.TTLSeconds)<<8 | uint64(m.Priority); terms != 0 {
-		flags |= flagTerms
-		s.terms = binary.AppendUvarint(s.terms, terms)
+	if options := uint64(m.TTLSeconds)<<8 | uint64(m.Priority); options != 0 {
+		flags |= flagOptions
+		s.options = binary.AppendUvarint(s.options, options)
 	}
 	s.flags = append(s.flags, flags)
 	s.times = binary.AppendVarint(s.times, m.Time-s.lastTime)
@@ -193,7 +193,7 @@ func (s *stripeBuilder) finish() (ids []byte, x extent, payload []byte) {
 	b = binary.AppendUvarint(b, uint64(s.blockCount))
 	for _, column := range [][]byte{
 		s.blocks, s.txnLengths, s.packed, s.traces, s.producerLengths, s.headerLengths,
-		s.terms, s.txns, s.producers, s.headers,
+		s.options, s.txns, s.producers, s.headers,
 	} {
 		b = append(b, column...)
 	}

@@ -54,8 +54,8 @@ func (svc *Offloader) RunIfDue() (err error) {
 	defer svc.running.Unlock()
 	if svc.Bucket != nil && svc.Plans() {
 		now := svc.Config.Now()
-		err = svc.Attempt(engine.JobObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
-		err = cmp.Or(err, svc.Attempt(engine.JobOffload, func() error { return svc.awaitVoters(now, svc.move(now)) }))
+		err = svc.Attempt(engine.TaskObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
+		err = cmp.Or(err, svc.Attempt(engine.TaskOffload, func() error { return svc.awaitVoters(now, svc.move(now)) }))
 	}
 	return cmp.Or(err, svc.retireFiles())
 }
@@ -79,7 +79,7 @@ const objectsPerStep = 4
 
 // move does the steps that upload objects. A step that fails does not stop the others.
 func (svc *Offloader) move(now int64) error {
-	if _, works := svc.shipper.Writing(); !works && !svc.Jobs.Failing(engine.JobBackupLog) {
+	if _, works := svc.shipper.Writing(); !works && !svc.Tasks.Failing(engine.TaskBackupLog) {
 		return nil // its first attempt has not ended yet
 	}
 	return cmp.Or(svc.uploadFiles(), svc.passAll(now), svc.rewriteIfDue(now))
@@ -87,7 +87,7 @@ func (svc *Offloader) move(now int64) error {
 
 // eachObject calls visit for the objects under the lock, which it releases now and then, until visit returns false.
 func (svc *Offloader) eachObject(visit func(*state.Object) (more bool)) {
-	svc.LockedFor(engine.JobOffload, func() {
+	svc.LockedFor(engine.TaskOffload, func() {
 		visited := 0
 		for o := range svc.State.Objects.All() {
 			if !visit(o) {
@@ -102,7 +102,7 @@ func (svc *Offloader) eachObject(visit func(*state.Object) (more bool)) {
 
 // change commits a change to objects that exist. Only this service removes objects, but a purge may change them too.
 func (svc *Offloader) change(numbers []queend.FileID, change func(o *state.ObjectInfo, now int64)) {
-	svc.LockedFor(engine.JobOffload, func() {
+	svc.LockedFor(engine.TaskOffload, func() {
 		rec := svc.Begin()
 		for _, number := range numbers {
 			info := svc.State.Objects.Get(number).ObjectInfo
@@ -114,6 +114,6 @@ func (svc *Offloader) change(numbers []queend.FileID, change func(o *state.Objec
 }
 
 func (svc *Offloader) lineage() (l Lineage, err error) {
-	svc.LockedFor(engine.JobOffload, func() { l, err = ReadLineage(svc.State) })
+	svc.LockedFor(engine.TaskOffload, func() { l, err = ReadLineage(svc.State) })
 	return l, err
 }

@@ -36,7 +36,7 @@ type Kept struct {
 
 func (svc *Offloader) cleanUpIfDue(now int64) error {
 	none := false
-	svc.LockedFor(engine.JobOffload, func() { none = svc.State.Objects.Len() == 0 })
+	svc.LockedFor(engine.TaskOffload, func() { none = svc.State.Objects.Len() == 0 })
 	if none {
 		svc.noteKept(Kept{})
 		return nil
@@ -62,7 +62,7 @@ func (svc *Offloader) cleanUp(horizon int64) (done bool, err error) {
 		}
 		return true
 	})
-	_, unpublished := svc.shipper.Publish(engine.WithJob(svc.Background, engine.JobOffload), true)
+	_, unpublished := svc.shipper.Publish(engine.WithTask(svc.Background, engine.TaskOffload), true)
 	l, err := svc.lineage()
 	if err != nil || unpublished != nil && !l.Forked {
 		return false, cmp.Or(err, unpublished)
@@ -99,7 +99,7 @@ func (svc *Offloader) deleteRetired(l *Lineage, shared Sharing, horizon int64) (
 		if err := svc.Bucket.Delete(svc.Background, store.ObjectKey(&o)); err != nil {
 			return false, err
 		}
-		svc.LockedFor(engine.JobOffload, func() {
+		svc.LockedFor(engine.TaskOffload, func() {
 			rec := svc.Begin()
 			rec.Add(&state.ObjectGone{Number: o.Number})
 			svc.Commit(rec)

@@ -41,7 +41,7 @@ func (svc *Offloader) rewriteIfErased(number queend.FileID, erased store.Redacto
 	svc.running.Lock()
 	defer svc.running.Unlock()
 	var o state.Object
-	svc.LockedFor(engine.JobErase, func() {
+	svc.LockedFor(engine.TaskErase, func() {
 		if found := svc.State.Objects.Get(number); found != nil {
 			o = *found
 		}
@@ -65,7 +65,7 @@ const namedPartitions = 10
 // describeRuns says which messages an object has. It asks the partitions, because the object cannot be read.
 func (svc *Offloader) describeRuns(o *state.Object) string {
 	var q *state.Queue
-	svc.LockedFor(engine.JobErase, func() { q = svc.State.Queues[o.Queue] })
+	svc.LockedFor(engine.TaskErase, func() { q = svc.State.Queues[o.Queue] })
 	if q == nil {
 		return "their queue is deleted"
 	}
@@ -73,7 +73,7 @@ func (svc *Offloader) describeRuns(o *state.Object) string {
 	var count int
 	var end int64
 	for walk, more := q.Walk(), true; more; {
-		svc.LockedFor(engine.JobErase, func() {
+		svc.LockedFor(engine.TaskErase, func() {
 			for _, p := range svc.State.Partitions.PeekAll(walk.Next(store.ScanStepFor(q))) {
 				for _, run := range slices.Backward(p.Cold()) {
 					if run.File == o.Number {
@@ -109,7 +109,7 @@ func (svc *Offloader) rewriteFile(old *state.Object, data []byte) error {
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
 	for some := range slices.Chunk(runs, runsPerRecord) {
-		svc.LockedFor(engine.JobOffload, func() {
+		svc.LockedFor(engine.TaskOffload, func() {
 			rec := svc.Begin()
 			rec.Add(&state.ObjectRuns{Number: o.Number, Runs: some})
 			svc.Commit(rec)

@@ -34,7 +34,7 @@ func (svc *Offloader) passAll(now int64) (failed error) {
 	var due []*state.Queue
 	var queues int64
 	passAt, eligible := map[queend.QueueID]int64{}, int64(0)
-	svc.LockedFor(engine.JobOffload, func() {
+	svc.LockedFor(engine.TaskOffload, func() {
 		for id, q := range svc.State.Queues {
 			if !svc.offloads(q) {
 				continue
@@ -127,7 +127,7 @@ func bytesOf(shares []share) (bytes int64) {
 
 // fill copies shares until the object is full, and returns what is left of them.
 func (svc *Offloader) fill(w *store.ObjectWriter, shares []share) (rest []share, err error) {
-	lookup := svc.store.NewLocalLookup().For(engine.JobOffload)
+	lookup := svc.store.NewLocalLookup().For(engine.TaskOffload)
 	for len(shares) > 0 && !w.Full() {
 		s := &shares[0]
 		var p *state.Partition

@@ -41,7 +41,7 @@ func (svc *Offloader) rewriteIfDue(now int64) error {
 func (svc *Offloader) rewrite(o *state.Object) (err error) {
 	var data []byte
 	if svc.store.Files.InBucket(o.Number) {
-		data, err = svc.store.ReadObject(engine.WithJob(svc.Background, engine.JobOffload), &o.ObjectInfo)
+		data, err = svc.store.ReadObject(engine.WithTask(svc.Background, engine.TaskOffload), &o.ObjectInfo)
 	} else {
 		data, err = svc.store.ReadObjectFile(&o.ObjectInfo)
 	}

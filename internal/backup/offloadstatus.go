@@ -31,7 +31,7 @@ type OffloadStatus struct {
 // Status waits for neither the log nor the bucket.
 func (svc *Offloader) Status() OffloadStatus {
 	s := OffloadStatus{ObjectReads: svc.store.ObjectReads(), Files: len(svc.store.Files.ObjectFiles())}
-	s.Error = svc.Jobs.FirstFailure(engine.JobObjectRead, engine.JobOffload, engine.JobObjectCleanup).Error
+	s.Error = svc.Tasks.FirstFailure(engine.TaskObjectRead, engine.TaskOffload, engine.TaskObjectCleanup).Error
 	svc.mu.Lock()
 	s.EligibleBytes, s.Kept = svc.eligible, svc.kept
 	svc.mu.Unlock()
@@ -63,14 +63,14 @@ func (svc *Offloader) CheckIfDue() error {
 	if svc.checkedAt != 0 && now-svc.checkedAt < checkInterval {
 		return nil
 	}
-	if !svc.Jobs.Failing(engine.JobObjectRead) && (svc.Replica == nil || !svc.inUse()) {
+	if !svc.Tasks.Failing(engine.TaskObjectRead) && (svc.Replica == nil || !svc.inUse()) {
 		svc.noteCheck(false, nil)
 		return nil
 	}
 	svc.checkedAt = now
 	ctx, cancel := context.WithTimeout(svc.Background, time.Duration(checkInterval)*time.Microsecond)
 	defer cancel()
-	err := svc.shipper.CheckBucket(engine.WithJob(ctx, engine.JobObjectRead))
+	err := svc.shipper.CheckBucket(engine.WithTask(ctx, engine.TaskObjectRead))
 	known := !errors.Is(err, ErrNotBegun)
 	if !known {
 		err = nil
@@ -87,7 +87,7 @@ func (svc *Offloader) CheckIfDue() error {
 
 // inUse reports whether there are offloaded messages, or a queue is to have some.
 func (svc *Offloader) inUse() (used bool) {
-	svc.LockedFor(engine.JobObjectRead, func() {
+	svc.LockedFor(engine.TaskObjectRead, func() {
 		if svc.Bucket == nil { // the objects of a backup file are read without one
 			used = svc.store.AnyInBucket() != nil
 			return

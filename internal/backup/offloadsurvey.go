@@ -57,12 +57,12 @@ const maxShares = 1 << 18
 // which the store has reported.
 func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err error) {
 	var c criteria
-	lookup := svc.store.NewLocalLookup().For(engine.JobOffload)
-	svc.LockedFor(engine.JobOffload, func() { c = svc.criteriaFor(q, chosen) })
-	pacer := svc.store.NewPacer(engine.JobOffload, store.Share, svc.DiskIsTight)
+	lookup := svc.store.NewLocalLookup().For(engine.TaskOffload)
+	svc.LockedFor(engine.TaskOffload, func() { c = svc.criteriaFor(q, chosen) })
+	pacer := svc.store.NewPacer(engine.TaskOffload, store.Share, svc.DiskIsTight)
 	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.Background.Err() == nil; {
 		var possible []queend.PartitionID
-		svc.LockedFor(engine.JobOffload, func() {
+		svc.LockedFor(engine.TaskOffload, func() {
 			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
 				if _, mayBeDue := svc.bound(p, c); mayBeDue {
 					possible = append(possible, p.ID)

@@ -40,7 +40,7 @@ func (svc *Offloader) votersRead() error {
 }
 
 func (svc *Offloader) beginObject(id queend.ID, queue queend.QueueID) (o state.ObjectInfo) {
-	svc.LockedFor(engine.JobOffload, func() {
+	svc.LockedFor(engine.TaskOffload, func() {
 		rec := svc.Begin()
 		o = state.ObjectInfo{Number: state.ObjectNumber(rec), Timeline: id, Queue: queue}
 		o.Name = svc.MintID(rec.Timestamp)
@@ -74,7 +74,7 @@ func (svc *Offloader) makeObject(queue queend.QueueID, size int64, fill func(*st
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
 	for some := range slices.Chunk(runs, runsPerRecord) {
-		svc.LockedFor(engine.JobOffload, func() { err = svc.commitRuns(&o, some) })
+		svc.LockedFor(engine.TaskOffload, func() { err = svc.commitRuns(&o, some) })
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (svc *Offloader) commitRuns(o *state.ObjectInfo, runs []state.PartitionRun)
 // upload puts an object, and reads it back from a position on. It first ships the log, so that the timeline gets only
 // objects that its own history names.
 func (svc *Offloader) upload(o *state.ObjectInfo, data []byte, from int64) error {
-	if id, err := svc.shipper.Publish(engine.WithJob(svc.Background, engine.JobOffload), false); err != nil {
+	if id, err := svc.shipper.Publish(engine.WithTask(svc.Background, engine.TaskOffload), false); err != nil {
 		return err
 	} else if id != o.Timeline {
 		return errNewTimeline
@@ -124,7 +124,7 @@ func (svc *Offloader) uploadFiles() (failed error) {
 			return errors.Join(failed, err)
 		}
 		var o state.Object
-		svc.LockedFor(engine.JobOffload, func() {
+		svc.LockedFor(engine.TaskOffload, func() {
 			if found := svc.State.Objects.Get(number); found != nil {
 				o = *found
 			}
@@ -155,7 +155,7 @@ func (svc *Offloader) retireFiles() error {
 	var owner queend.ID
 	var err error
 	if svc.Bucket != nil {
-		owner, err = svc.store.Owner(engine.JobOffload)
+		owner, err = svc.store.Owner(engine.TaskOffload)
 	}
 	// This is read in the same hold of the lock as the objects, because a timeline that begins adopts none that have files.
 	lineage := sync.OnceValues(func() (Lineage, error) { return ReadLineage(svc.State) })
@@ -169,7 +169,7 @@ func (svc *Offloader) retireFiles() error {
 		err = errors.Join(err, unread)
 	}
 	if err != nil {
-		svc.Report(engine.JobDelete, err)
+		svc.Report(engine.TaskDelete, err)
 	}
 	return err
 }

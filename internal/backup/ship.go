@@ -71,7 +71,7 @@ func (svc *Shipper) Lead() {
 		}
 	})
 	if err := svc.checkSetting(); err != nil { // the backup has begun since this member has started
-		svc.Report(engine.JobBackupLog, err)
+		svc.Report(engine.TaskBackupLog, err)
 	} else if begun && svc.lacksSetting() {
 		svc.Config.Log.Warn("backup: this copy of another broker's data uploads nothing without QUEEN_OBJECT_URL")
 	}

@@ -48,11 +48,11 @@ func (svc *Shipper) BaseIfDue() error {
 	svc.basing <- struct{}{}
 	defer func() { <-svc.basing }()
 	p := svc.snapshot().position
-	if p.lastKey == 0 || svc.Jobs.Failing(engine.JobBackupLog) {
+	if p.lastKey == 0 || svc.Tasks.Failing(engine.TaskBackupLog) {
 		return nil
 	}
-	return svc.Attempt(engine.JobBackupBase, func() error {
-		err := svc.maintainBases(engine.WithJob(svc.Background, engine.JobBackupBase), p)
+	return svc.Attempt(engine.TaskBackupBase, func() error {
+		err := svc.maintainBases(engine.WithTask(svc.Background, engine.TaskBackupBase), p)
 		if errors.Is(err, errForked) { // the log's job reports that
 			err = nil
 		}

@@ -81,7 +81,7 @@ func (svc *Shipper) noteFindings(found findings) {
 		p.unmendable = cmp.Or(found.objects, found.rivals)
 	})
 	if !isReported {
-		svc.Report(engine.JobBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
+		svc.Report(engine.TaskBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
 	}
 }
 
@@ -100,7 +100,7 @@ func (c *checker) mendOwner() error {
 	}
 	var r row
 	var err error
-	c.LockedFor(engine.JobBackupBase, func() { r, err = c.readRow() })
+	c.LockedFor(engine.TaskBackupBase, func() { r, err = c.readRow() })
 	if err != nil || r.Timeline != c.at.ID {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *checker) mendOwner() error {
 
 // reportLoss reports something that is mended without a base. The report lasts until the end of the next check.
 func (svc *Shipper) reportLoss(what string) {
-	svc.Report(engine.JobBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
+	svc.Report(engine.TaskBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
 }
 
 const noLifecycleRule = "no lifecycle rule may expire or archive its objects"

@@ -76,7 +76,8 @@ func (svc *Shipper) shipAll(ctx context.Context, check func()) error {
 
 // checkAtStop makes one attempt. A bucket that is too large for its time is no reason to warn.
 func (svc *Shipper) checkAtStop(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(engine.WithJob(ctx, engine.JobBackupBase), svc.Config.Objects.CheckTimeAtStop())
+	ctx, cancel := context.WithTimeout(engine.WithTask(ctx, engine.TaskBackupBase),
+		svc.Config.Objects.CheckTimeAtStop())
 	defer cancel()
 	var err error
 	select {
@@ -114,7 +115,7 @@ func (svc *Shipper) mend(ctx context.Context, p position) error {
 	if svc.base.restores(p) {
 		return nil
 	}
-	return svc.makeBase(engine.WithJob(ctx, engine.JobBackupBase))
+	return svc.makeBase(engine.WithTask(ctx, engine.TaskBackupBase))
 }
 
 // unfinished says what the bucket lacks after a failure. It returns nil if only the last look at the bucket has failed.

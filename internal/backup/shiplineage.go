@@ -137,7 +137,7 @@ var ErrNotBegun = errors.New("the timeline has not begun in the bucket")
 func (svc *Shipper) CheckBucket(ctx context.Context) (err error) {
 	var r row
 	t, offloaded := timeline.Timeline{Store: svc.Bucket}, false
-	svc.LockedFor(engine.JobOf(ctx), func() {
+	svc.LockedFor(engine.TaskOf(ctx), func() {
 		r, err = svc.readRow()
 		t.ID = r.Timeline
 		if o := svc.store.AnyInBucket(); o != nil {
@@ -226,7 +226,7 @@ func (svc *Shipper) checkSetting() (err error) {
 // checkOffloaded is CheckBucket if the broker has objects in a bucket.
 func (svc *Shipper) checkOffloaded(ctx context.Context) error {
 	offloaded := false
-	svc.LockedFor(engine.JobOf(ctx), func() { offloaded = svc.store.AnyInBucket() != nil })
+	svc.LockedFor(engine.TaskOf(ctx), func() { offloaded = svc.store.AnyInBucket() != nil })
 	if !offloaded {
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // logJob is the state of the job that ships the log.
 type logJob struct {
-	user     engine.Job // who is shipping; bases and offloading do that too
+	user     engine.TaskKind // who is shipping; bases and offloading do that too
 	probeKey string
 	probed   bool
 	forked   bool
@@ -38,7 +38,7 @@ func (svc *Shipper) ShipIfDue() error {
 	if !svc.enabled() {
 		return nil
 	}
-	ctx := engine.WithJob(svc.Background, engine.JobBackupLog)
+	ctx := engine.WithTask(svc.Background, engine.TaskBackupLog)
 	return svc.withLogJob(ctx, func() error {
 		j, now := &svc.log, svc.Config.Now()
 		switch {
@@ -47,15 +47,15 @@ func (svc *Shipper) ShipIfDue() error {
 		case j.forked: // it has been reported, and only an operator can end it
 			return errForked
 		case !svc.Plans():
-			return svc.Attempt(engine.JobBackupLog, func() error { return svc.probe(ctx) })
-		case svc.Jobs.Failing(engine.JobBackupLog) || j.position.ID.IsZero() || j.began == 0:
+			return svc.Attempt(engine.TaskBackupLog, func() error { return svc.probe(ctx) })
+		case svc.Tasks.Failing(engine.TaskBackupLog) || j.position.ID.IsZero() || j.began == 0:
 		case svc.caughtUp():
 			return nil
 		case svc.hurried.Swap(false):
 		case now-j.began < svc.Config.Objects.BackupSeconds*state.Second && svc.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
 			return nil
 		}
-		return svc.Attempt(engine.JobBackupLog, func() error {
+		return svc.Attempt(engine.TaskBackupLog, func() error {
 			err := svc.ship(ctx, false)
 			j.forked = errors.Is(err, errForked)
 			return err
@@ -70,7 +70,7 @@ func (svc *Shipper) withLogJob(ctx context.Context, work func() error) error {
 	select {
 	case svc.shipping <- struct{}{}:
 		defer func() { <-svc.shipping }()
-		svc.log.user = engine.JobOf(ctx)
+		svc.log.user = engine.TaskOf(ctx)
 		if !svc.log.recalled && svc.Plans() {
 			svc.log.recalled = true
 			svc.recallLag()

@@ -59,7 +59,7 @@ func (svc *Shipper) prune(ctx context.Context) error {
 // oldestNeeded returns the last base from before the window, or nil. Both clocks must put it there. The system clock
 // may have been set forward, and the steady one counts it as downtime if the machine starts with a fast clock.
 func (svc *Shipper) oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64) (oldest *timeline.Base, err error) {
-	steady, wall := svc.now(), svc.wallNow(engine.JobBackupBase)
+	steady, wall := svc.now(), svc.wallNow(engine.TaskBackupBase)
 	window := svc.Config.Objects.BackupDays*state.Day + restoreTime
 	for _, n := range numbers {
 		switch b, err := t.ReadBase(ctx, n); {

@@ -55,7 +55,7 @@ func setRow(s *state.State, rec *state.Record, key state.Key, value any) error {
 }
 
 // commit commits the events that plan adds to a record, given the present row and the LSN of the record.
-func (svc *Shipper) commit(job engine.Job, plan func(rec *state.Record, r row, lsn queend.LSN) error) error {
+func (svc *Shipper) commit(job engine.TaskKind, plan func(rec *state.Record, r row, lsn queend.LSN) error) error {
 	var err error
 	svc.LockedFor(job, func() {
 		var r row
@@ -77,7 +77,9 @@ type lastLog struct {
 }
 
 // beginTimeline begins a new timeline if the present row meets a condition. It also succeeds those in over.
-func (svc *Shipper) beginTimeline(job engine.Job, owner queend.ID, over []lastLog, when func(row) bool) (bool, error) {
+func (svc *Shipper) beginTimeline(
+	job engine.TaskKind, owner queend.ID, over []lastLog, when func(row) bool,
+) (bool, error) {
 	var begun bool
 	var id queend.ID
 	err := svc.commit(job, func(rec *state.Record, r row, lsn queend.LSN) error {
@@ -124,8 +126,8 @@ func (svc *Shipper) NewTimeline(ctx context.Context) (Status, error) {
 		begun, err = svc.takeOver(ctx, owner)
 	}
 	if begun && err == nil { // the row has changed, even if the caller stops waiting for it
-		svc.Report(engine.JobBackupLog, nil)
-		svc.Report(engine.JobBackupBase, nil)
+		svc.Report(engine.TaskBackupLog, nil)
+		svc.Report(engine.TaskBackupBase, nil)
 		svc.resumed.Store(true)
 	}
 	if err == nil {

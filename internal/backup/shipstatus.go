@@ -79,7 +79,7 @@ func (svc *Shipper) Summary() Summary {
 	checking = checking || p.base.Timeline.IsZero()
 	return Summary{
 		LacksSince: p.lacksSince(), LacksBase: p.lacksBase(), Unmendable: p.unmendable != nil, Base: p.seen,
-		Checking: checking && !svc.Jobs.Failing(engine.JobBackupLog),
+		Checking: checking && !svc.Tasks.Failing(engine.TaskBackupLog),
 	}
 }
 
@@ -102,7 +102,7 @@ func (svc *Shipper) snapshot() (p progress) {
 // Writing returns the timeline to which the log is shipped, or false while that does not work.
 func (svc *Shipper) Writing() (queend.ID, bool) {
 	id := svc.snapshot().position.ID
-	return id, !id.IsZero() && !svc.Jobs.Failing(engine.JobBackupLog)
+	return id, !id.IsZero() && !svc.Tasks.Failing(engine.TaskBackupLog)
 }
 
 // Horizon returns a steady time such that no earlier moment can be restored, or 0. It lies before the window by at least
@@ -127,11 +127,11 @@ func (svc *Shipper) notePosition(at position) {
 }
 
 func (svc *Shipper) now() (steady int64) {
-	svc.LockedFor(engine.JobBackupBase, func() { steady = svc.Now() })
+	svc.LockedFor(engine.TaskBackupBase, func() { steady = svc.Now() })
 	return steady
 }
 
-func (svc *Shipper) wallNow(job engine.Job) (wall int64) {
+func (svc *Shipper) wallNow(job engine.TaskKind) (wall int64) {
 	svc.LockedFor(job, func() { wall = svc.WallNow() })
 	return wall
 }
@@ -141,10 +141,10 @@ func (svc *Shipper) Status() Status {
 	if !svc.enabled() {
 		return Status{}
 	}
-	failure := svc.Jobs.FirstFailure(engine.JobBackupLog, engine.JobBackupBase, engine.JobBackupCheck)
+	failure := svc.Tasks.FirstFailure(engine.TaskBackupLog, engine.TaskBackupBase, engine.TaskBackupCheck)
 	s := Status{
 		URL: svc.Config.Objects.URL, Requests: svc.Bucket.Counts(), Ships: svc.Plans(),
-		Error: failure.Error, Finding: failure.Job == engine.JobBackupCheck.String(),
+		Error: failure.Error, Finding: failure.Kind == engine.TaskBackupCheck.String(),
 	}
 	var r row
 	var now int64
@@ -165,7 +165,7 @@ func (svc *Shipper) Status() Status {
 	s.Checking = p.base.Timeline != r.Timeline && !r.Forked
 	if p.base.Timeline == r.Timeline && p.base.LSN != 0 {
 		s.BaseAt, s.BaseBytes = svc.State.Clock.Wall(p.base.Began), p.base.Bytes
-		if p.base.Since == r.Since && !r.Forked && !svc.Jobs.Failing(engine.JobBackupCheck) {
+		if p.base.Since == r.Since && !r.Forked && !svc.Tasks.Failing(engine.TaskBackupCheck) {
 			s.Reaches, s.Checking = p.reached, p.reached == 0
 		}
 	}

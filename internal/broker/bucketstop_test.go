@@ -127,7 +127,7 @@ func TestWhatWasDeletedDuringTheDowntimeIsReportedOS39(t *testing.T) {
 			r.ship()
 			assert.Assert(t, r.isGreen(), "%+v", r.b.Shipper.Status())
 			assert.Equal(t, strings.Contains(logged.String(), "lifecycle rule"), len(keys) > 0, logged.String())
-			for _, job := range r.b.Engine.Jobs.Statuses() {
+			for _, job := range r.b.Engine.Tasks.Statuses() {
 				assert.Equal(t, job.Failures > 0, job.Name == "backup_check" && len(keys) > 0, job.Name)
 			}
 			r.restores(r.shipped("b"))

@@ -69,7 +69,7 @@ func TestANewTimelineIsUploadedEvenIfItsCallerHasGone(t *testing.T) {
 	for range 10 {
 		copied := r.startOn(copyDir(t, old))
 		assert.ErrorContains(t, copied.tryWork(state.Second), "new-timeline")
-		copied.b.Engine.Log.BeginTurn()
+		copied.b.Engine.Log.BeginCommitBatch()
 		_, err := copied.b.Shipper.NewTimeline(gone)
 		r.must(copied.b.Engine.Log.EndTurn())
 		if err != nil {
@@ -92,7 +92,7 @@ func TestANewTimelineForgetsTheFailedBaseOfTheOldOne(t *testing.T) {
 	r.shipped("a")
 	copied.push("x")
 	assert.ErrorContains(t, copied.tryWork(state.Minute), "new-timeline")
-	assert.Assert(t, copied.b.Engine.Jobs.Failing(engine.JobBackupBase))
+	assert.Assert(t, copied.b.Engine.Tasks.Failing(engine.TaskBackupBase))
 	s, err := copied.b.Shipper.NewTimeline(t.Context())
 	r.must(err)
 	assert.Equal(t, s.Error, "")

@@ -31,7 +31,7 @@ func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
 			return err
 		},
 		"fast path": func(b *Broker) error {
-			turn := b.BeginTurn()
+			turn := b.BeginCommitBatch()
 			if _, err := turn.Push(ctx, state.DefaultTenant, nil, []produce.PushItem{item}); err != nil {
 				return err
 			}

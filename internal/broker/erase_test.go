@@ -232,7 +232,7 @@ func TestOS40_AnErasureOfOnePartitionOrPoolTakesNoLongerName(t *testing.T) {
 		priority         int32
 	}{{"a", "one", 0}, {"ab", "longer", 0}, {"a/~", "pool", 0}, {"a/~", "pool", 3}, {"ab/~", "otherPool", 3}} {
 		item := produce.PushItem{Queue: "q", Partition: it.partition, Payload: secretJSON(it.owner, "")}
-		item.Terms.Priority = it.priority
+		item.Options.Priority = it.priority
 		r.pushItems([]produce.PushItem{item})
 	}
 	assert.Equal(t, r.beginErasure(erase.Request{Partition: new("a")}).Messages, int64(1))

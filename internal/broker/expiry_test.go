@@ -13,7 +13,7 @@ import (
 	"queend/internal/state"
 )
 
-var shortLived = produce.Terms{TTLSeconds: 10}
+var shortLived = produce.MessageOptions{TTLSeconds: 10}
 
 func (r *rig) expired() (n uint64) {
 	for _, x := range r.b.Inspect.Expiries() {
@@ -128,7 +128,7 @@ func TestFL44_AnExpiredNewestMessageEndsAConflatedBacklog(t *testing.T) {
 func TestFL45_TheDeadLetterBelongsToTheGroupThatMissedTheMessage(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
 		r.options(func(o *state.Options) { o.FileExpired, o.Priorities = true, true })
-		r.pushWith(produce.Terms{Priority: 3, TTLSeconds: 10}, "p", "a")
+		r.pushWith(produce.MessageOptions{Priority: 3, TTLSeconds: 10}, "p", "a")
 		r.popAs("quick", 1).want("a").ack("a=completed")
 		settle()
 		r.later(11 * state.Second)

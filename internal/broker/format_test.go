@@ -109,7 +109,7 @@ func (r *rig) inventory() []string {
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
 	lines = append(lines, keyedInventory(s)...)
 	lines = append(lines, steadyInventory(s)...)
-	lines = append(lines, notesInventory(s)...)
+	lines = append(lines, annotationsInventory(s)...)
 	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",

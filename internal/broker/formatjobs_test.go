@@ -42,7 +42,7 @@ func (r *rig) populateFormat6(stage string) {
 	r.populateOutcomes("followed-" + stage)
 }
 
-// populateOutcomes stores each kind of note, and the outcomes that followedStates shows.
+// populateOutcomes stores each kind of annotation, and the outcomes that followedStates shows.
 func (r *rig) populateOutcomes(queue string) {
 	r.settings(queue, "delivery=parallel", "leaseTime=80000", "maxRunSeconds=86000", "resultRetentionSeconds=999999",
 		"retryLimit=0", "deadLetterQueue=false", "dlqAfterMaxRetries=false", "encryptionEnabled=true")
@@ -73,13 +73,14 @@ func (r *rig) populateOutcomes(queue string) {
 	}
 }
 
-func notesInventory(s *state.State) (lines []string) {
-	for _, kind := range []state.NoteKind{state.NoteCancel, state.NoteTimerCancel, state.NoteProgress} {
-		for note := range s.NotesFrom(state.NoteKey{Kind: kind}) {
+func annotationsInventory(s *state.State) (lines []string) {
+	for _, kind := range []state.AnnotationKind{state.Cancellation, state.TimerCancellation, state.Progress} {
+		for annotation := range s.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
 			const form = "note %s of queue %d at %d/%d timer %q group %q: %d txn %q id %v value %q"
 			lines = append(lines, fmt.Sprintf(form,
-				kind, note.Queue, note.At.Partition, note.At.Offset, note.Timer, note.Group,
-				note.Time, note.TxnID, note.ID, note.Value))
+				kind, annotation.Queue, annotation.At.Partition, annotation.At.Offset, annotation.Timer,
+				annotation.Group,
+				annotation.Time, annotation.TxnID, annotation.ID, annotation.Value))
 		}
 	}
 	if len(lines) > 0 { // the samples of earlier formats have no such line

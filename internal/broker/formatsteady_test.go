@@ -95,17 +95,17 @@ func TestTheFiltersInTheSampleOfFormat5StillWork(t *testing.T) {
 	}
 }
 
-// populateJobs makes a parallel queue with a flow policy, and messages, a timer and a dead letter with terms.
+// populateJobs makes a parallel queue with a flow policy, and messages, a timer and a dead letter with options.
 func (r *rig) populateJobs(queue string) {
 	r.settings(queue, "delivery=parallel", "priorities=true", "onExpiry=deadLetter")
 	job := func(pool, id string, priority int32) produce.PushItem {
-		return produce.PushItem{Queue: queue, Partition: pool, TxnID: []byte(id), Payload: []byte("1"), Terms: produce.Terms{Priority: priority, TTLSeconds: 3600}}
+		return produce.PushItem{Queue: queue, Partition: pool, TxnID: []byte(id), Payload: []byte("1"), Options: produce.MessageOptions{Priority: priority, TTLSeconds: 3600}}
 	}
 	r.pushItems([]produce.PushItem{job("a/~", "dead", 3)})
 	r.popJob(queue).ack("dead=dlq:bad")
 	r.pushItems([]produce.PushItem{job("a/~", "low", 1), job("b/~", "high", 7), job("paused/~", "held", 9)})
 	_, err := r.b.Timers.Apply(r.Context(), state.DefaultTenant, nil, []timer.Op{
-		{Queue: queue, Key: "k", TxnID: []byte("timed"), Payload: []byte("1"), Delay: state.Day, Terms: produce.Terms{Priority: 5, TTLSeconds: 60}},
+		{Queue: queue, Key: "k", TxnID: []byte("timed"), Payload: []byte("1"), Delay: state.Day, Options: produce.MessageOptions{Priority: 5, TTLSeconds: 60}},
 	})
 	r.must(err)
 	at := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: queue, Group: "g"}
@@ -136,7 +136,7 @@ func (r *rig) wantJobsWork(queue string) {
 	assert.DeepEqual(r, letters, []string{"low:expired:1", "dead:bad:3"})
 	timer, err := r.b.Timers.Peek(r.Context(), state.DefaultTenant, queue, "k")
 	r.must(err)
-	assert.Equal(r, timer.Terms, produce.Terms{Priority: 5, TTLSeconds: 60})
+	assert.Equal(r, timer.Options, produce.MessageOptions{Priority: 5, TTLSeconds: 60})
 }
 
 // The stages base and delta are in segment files, and the last is only in the log.

@@ -122,7 +122,7 @@ func TestA19_ExpiryAndRemovalLeaveCompletedMessagesAlone(t *testing.T) {
 	r.wantLosses("default/maxWaitTimeSeconds=2")
 
 	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds, o.FileExpired = 0, true })
-	r.pushWith(produce.Terms{TTLSeconds: 5}, "p", "d", "e", "f")
+	r.pushWith(produce.MessageOptions{TTLSeconds: 5}, "p", "d", "e", "f")
 	r.push("g")
 	r.pop(3).ack("e=completed")
 	r.pass(10 * state.Second)

@@ -113,7 +113,7 @@ func (c *crashRun) fill() {
 		if strings.HasPrefix(id, "good") {
 			c.open[id] = true
 		} else {
-			item.Terms.Priority = 9
+			item.Options.Priority = 9
 		}
 		_, err := c.storeEitherWay([]produce.PushItem{item})
 		c.must(err)

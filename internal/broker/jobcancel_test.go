@@ -49,7 +49,7 @@ func TestACancelHoldsForAGroupThatComesMuchLaterJ6(t *testing.T) {
 		r.statesFor("g", "a=cancelled b=cancelled")
 		r.statesFor("h", "a=cancelled b=completed")
 		r.runFor(state.Second)
-		assert.Equal(r, r.b.Engine.State.Notes.Len(), 0)
+		assert.Equal(r, r.b.Engine.State.JobAnnotations.Len(), 0)
 	})
 }
 
@@ -134,7 +134,7 @@ func TestAScheduledJobIsCancelledForOneGroupOrForAllJ6(t *testing.T) {
 
 func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.pushJob("brief", func(it *produce.PushItem) { it.Terms.TTLSeconds = 20 })
+		r.pushJob("brief", func(it *produce.PushItem) { it.Options.TTLSeconds = 20 })
 		r.pushJob("later", inAnHour)
 		query := job.Query{Scope: scopeOfQ(""), WaitMS: 60_000}
 		for _, id := range []string{"a", "b", "later", "brief", "unknown"} {
@@ -172,20 +172,20 @@ func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
 
 func TestACancelLeavesAFinalJobAsItIsJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.pushJob("mortal", func(it *produce.PushItem) { it.Terms = shortLived })
+		r.pushJob("mortal", func(it *produce.PushItem) { it.Options = shortLived })
 		r.pop(1).want("a").ack("a=completed")
 		r.runFor(11 * state.Second)
 		r.cancel("", "a")
 		r.cancel("", "mortal")
 		r.lastingStates("a=completed mortal=expired")
-		assert.Equal(r, r.b.Engine.State.Notes.Len(), 0)
+		assert.Equal(r, r.b.Engine.State.JobAnnotations.Len(), 0)
 	})
 }
 
 func TestAJobThatHasExpiredForOneGroupStaysSoWhenAnotherIsCancelledJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.popAs("h", 2).want("a b").ack("a=completed b=completed")
-		r.pushJob("mortal", func(it *produce.PushItem) { it.Terms = shortLived })
+		r.pushJob("mortal", func(it *produce.PushItem) { it.Options = shortLived })
 		r.pop(3).want("a b mortal")
 		r.runFor(11 * state.Second)
 		r.cancel("", "mortal")

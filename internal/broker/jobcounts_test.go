@@ -199,7 +199,7 @@ func TestP7_ExpiredJobsFreeTheirRoom(t *testing.T) {
 		t.Run(fmt.Sprint(files), func(t *testing.T) {
 			r, _ := rigInBackOff(t, "maxMessages=6")
 			r.options(func(o *state.Options) { o.FileExpired = files })
-			r.pushWith(produce.Terms{TTLSeconds: 60}, "", "retried", "running", "new")
+			r.pushWith(produce.MessageOptions{TTLSeconds: 60}, "", "retried", "running", "new")
 			r.pop(3).ack("retried=failed~3600000")
 			for _, room := range []int{0, 2} {
 				r.pass(40 * state.Second)

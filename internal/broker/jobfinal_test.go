@@ -14,7 +14,7 @@ import (
 	"queend/test/shortcut"
 )
 
-func brief(it *produce.PushItem) { it.Terms.TTLSeconds = 5 }
+func brief(it *produce.PushItem) { it.Options.TTLSeconds = 5 }
 
 func TestACancelLeavesAnExpiredJobAsItIsJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {

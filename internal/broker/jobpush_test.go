@@ -24,7 +24,7 @@ func newPoolRig(t *testing.T, options ...string) *rig {
 
 func poolItem(part, id string, priority int32) produce.PushItem {
 	it := jobsFor(part, id)[0]
-	it.Terms.Priority = priority
+	it.Options.Priority = priority
 	return it
 }
 
@@ -159,7 +159,7 @@ func TestP1_TheDeadLetterOfATimerGetsNoNameThatIsTooLong(t *testing.T) {
 	r := newRig(t, func(c *engine.Config) { c.TimersMaxAttempts = 1 })
 	r.settings("q", "delivery=parallel", "priorities=true")
 	op := timerOp("a", state.Second)
-	op.Partition, op.Terms.Priority = longestPool, 1
+	op.Partition, op.Options.Priority = longestPool, 1
 	r.applyTimers(op)
 	r.fireAfter(state.Second)
 	assert.Equal(t, r.page().Letters[0].Partition, longestPool)

@@ -17,8 +17,8 @@ import (
 )
 
 // jobStatus returns what Health says of a job.
-func (r *rig) jobStatus(j engine.Job) engine.JobStatus {
-	return r.b.Telemetry.Health().Jobs[j-engine.JobFlush]
+func (r *rig) jobStatus(j engine.TaskKind) engine.TaskStatus {
+	return r.b.Telemetry.Health().Jobs[j-engine.TaskFlush]
 }
 
 // hide makes every access below dir fail, even for root, until restore is called.
@@ -36,22 +36,22 @@ func (r *rig) hide(dir string) (restore func()) {
 func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 	names := newRig(t).b.Telemetry.Health().Jobs
 	for _, c := range []struct {
-		job  engine.Job
+		job  engine.TaskKind
 		fail func(r *rig) (restore func()) // makes the job due, and the disk fail
 	}{
-		{engine.JobFlush, func(r *rig) func() {
+		{engine.TaskFlush, func(r *rig) func() {
 			r.push("a")
 			r.later(r.b.Engine.Config.SealAgeSeconds * state.Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{engine.JobMerge, func(r *rig) func() {
+		{engine.TaskMerge, func(r *rig) func() {
 			for _, id := range series("m", store.MergeFan) {
 				r.push(id)
 				r.flushed()
 			}
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{engine.JobCheckpoint, func(r *rig) func() {
+		{engine.TaskCheckpoint, func(r *rig) func() {
 			r.b.Engine.Config.CheckpointBytes = 1
 			r.push("a")
 			restore := r.hide(filepath.Join(r.cfg.Dir, "checkpoints"))
@@ -60,7 +60,7 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 				r.b.Engine.Config.CheckpointBytes = 1 << 30 // only the failure makes it due now
 			}
 		}},
-		{engine.JobCleanup, func(r *rig) func() {
+		{engine.TaskCleanup, func(r *rig) func() {
 			r.checkpointed(true)
 			oldest := r.b.Store.Chains()[0].Files[0].Path
 			r.checkpointed(true)
@@ -71,7 +71,7 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			}
 			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
 		}},
-		{engine.JobRetention, func(r *rig) func() {
+		{engine.TaskRetention, func(r *rig) func() {
 			r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 })
 			r.push("a")
 			r.later(50 * state.Second)
@@ -80,7 +80,7 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.later(11 * state.Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{engine.JobDelete, func(r *rig) func() {
+		{engine.TaskDelete, func(r *rig) func() {
 			r.push("a")
 			r.flushed()
 			_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
@@ -89,14 +89,14 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.must(r.b.Engine.AwaitSynced(r.b.Engine.Log.Last()))
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{engine.JobSpool, func(r *rig) func() {
+		{engine.TaskSpool, func(r *rig) func() {
 			r.maintenance(true)
 			r.spoolTo("q", "p", "a")
 			r.maintenance(false)
 			r.reopen()
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
-		{engine.JobHistory, func(r *rig) func() {
+		{engine.TaskHistory, func(r *rig) func() {
 			r.cfg.HistoryDays = 1
 			r.reopen()
 			r.push("a")
@@ -105,13 +105,13 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.b.Telemetry.InitHistory()
 			return restore
 		}},
-		{engine.JobDiskCheck, func(r *rig) func() {
+		{engine.TaskDiskCheck, func(r *rig) func() {
 			before := r.b.Engine.Config.StatDisk
 			r.b.Engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
 			return func() { r.b.Engine.Config.StatDisk = before }
 		}},
 	} {
-		t.Run(names[c.job-engine.JobFlush].Name, func(t *testing.T) {
+		t.Run(names[c.job-engine.TaskFlush].Name, func(t *testing.T) {
 			var logged bytes.Buffer
 			r := newRig(t, func(c *engine.Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 			restore := c.fail(r)

@@ -120,7 +120,7 @@ func TestAJobThatIsDroppedOrExpiresIsNotCompletedJ1(t *testing.T) {
 		r.pop(1).want("a").ack("a=failed:broken")
 		r.pop(1).want("b")
 		r.runFor(31 * state.Second)
-		r.pushJob("brief", func(it *produce.PushItem) { it.Terms.TTLSeconds = 5 })
+		r.pushJob("brief", func(it *produce.PushItem) { it.Options.TTLSeconds = 5 })
 		r.pass(6 * state.Second)
 		r.states("brief=expired")
 		r.pop(1).want("")
@@ -232,7 +232,7 @@ func TestProgressNeedsTheLeaseAndLeavesTheMemoryWithItsJobJ4(t *testing.T) {
 		r.must(err)
 		second.ack("a=completed")
 		r.runFor(state.Second)
-		assert.Equal(r, r.b.Engine.State.Notes.Len(), 0)
+		assert.Equal(r, r.b.Engine.State.JobAnnotations.Len(), 0)
 		assert.Equal(r, string(r.job("a").Progress), "100")
 	})
 }

@@ -18,7 +18,7 @@ func (r *rig) fillWithExpiring(partitions int) (n int) {
 	for ; ; n++ {
 		_, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{
 			Queue: "q", Partition: strings.Repeat("p", 1+n%partitions),
-			Payload: fmt.Appendf(nil, `"%1000d"`, n), Terms: produce.Terms{TTLSeconds: 60},
+			Payload: fmt.Appendf(nil, `"%1000d"`, n), Options: produce.MessageOptions{TTLSeconds: 60},
 		}})
 		if err != nil {
 			r.wantCode(err, engine.CodeQueueFull)

@@ -304,7 +304,7 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 	l.c.tick.Store(1)
 	req := consume.PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
 	loaded := make(chan struct{}, 1)
-	turn := l.b.BeginTurn()
+	turn := l.b.BeginCommitBatch()
 	poll, err := turn.Pop(&req, func() { loaded <- struct{}{} })
 	if err != nil {
 		t.Fatal(err)

@@ -100,7 +100,7 @@ func (b *Broker) restore() {
 
 // startPlanning does the steps of a start that may write records. A follower does them when it leads.
 func (b *Broker) startPlanning() {
-	b.Engine.NoteClockStep(engine.JobReplica)
+	b.Engine.NoteClockStep(engine.TaskReplica)
 	b.recordProtections()
 	b.Admin.MigrateSpreadQueues()
 	b.Streams.Start()

@@ -61,7 +61,7 @@ func TestR121ALongPollIsHeldForASecondOrUntilMaintenanceEnds(t *testing.T) {
 	var poll *consume.Poll
 	woken := false
 	look := func() (res *consume.PopResult) { // nil while the pop is held
-		turn := r.b.BeginTurn()
+		turn := r.b.BeginCommitBatch()
 		var err error
 		if poll == nil {
 			poll, err = turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Wait: true}, func() {

@@ -45,11 +45,11 @@ func TestP4_WhatAPopReservesInVainLetsNoLowerPriorityPass(t *testing.T) {
 				r.must(err)
 				for _, p := range c.pushes {
 					for id := range strings.FieldsSeq(p.ids) {
-						terms := produce.Terms{Priority: p.priority}
+						options := produce.MessageOptions{Priority: p.priority}
 						if id[0] == 'x' && why == "expired" {
-							terms.TTLSeconds = 1
+							options.TTLSeconds = 1
 						}
-						r.pushWith(terms, p.part, id)
+						r.pushWith(options, p.part, id)
 					}
 				}
 				r.flushed()
@@ -86,7 +86,7 @@ func TestP4_NothingTakesThePlaceOfARetryThatWasNotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newParallelRig(t, nil, "priorities=true")
-			urgent := produce.Terms{Priority: 9}
+			urgent := produce.MessageOptions{Priority: 9}
 			r.pushWith(urgent, "b/~", "r")
 			running := &popped{r, r.popReq(func(q *consume.PopRequest) { q.LeaseSeconds = 3600 })}
 			r.flushed()
@@ -97,7 +97,7 @@ func TestP4_NothingTakesThePlaceOfARetryThatWasNotRead(t *testing.T) {
 				r.pass(61 * state.Second)
 			}
 			running.settleJobs("retry")
-			r.pushWith(produce.Terms{Priority: c.priority}, "b/~", "n1", "n2")
+			r.pushWith(produce.MessageOptions{Priority: c.priority}, "b/~", "n1", "n2")
 			pop := func() string {
 				res := r.popReq(func(q *consume.PopRequest) {
 					q.Batch, q.PerPartition, q.Partitions = 10, c.perPool, 0

@@ -251,7 +251,7 @@ func TestDamagedJobsHoldNoOthersBackP3(t *testing.T) {
 func TestARetryDelayEndsWithItsJobFL44(t *testing.T) {
 	r := newParallelRig(t, nil, "onExpiry=deadLetter")
 	r.pushItems([]produce.PushItem{{
-		Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 5},
+		Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Options: produce.MessageOptions{TTLSeconds: 5},
 	}})
 	r.flushed()
 	r.pop(1).settleJobs("retry~3600000")

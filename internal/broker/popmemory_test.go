@@ -34,8 +34,8 @@ func newShortage(t *testing.T, changes ...func(*engine.Config)) *shortage {
 }
 
 // pushLarge pushes a message that needs more than the free memory of a request.
-func (s *shortage) pushLarge(terms produce.Terms, part, id string) {
-	item := itemWith(terms, part, id)
+func (s *shortage) pushLarge(options produce.MessageOptions, part, id string) {
+	item := itemWith(options, part, id)
 	item.Payload = []byte(`"` + strings.Repeat("x", 100<<10) + `"`)
 	_, err := s.storeEitherWay([]produce.PushItem{item})
 	s.must(err)
@@ -73,7 +73,7 @@ func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	for _, isMember := range []bool{false, true} {
 		s := newShortage(t)
-		s.pushLarge(produce.Terms{}, "a", "large")
+		s.pushLarge(produce.MessageOptions{}, "a", "large")
 		s.pushTo("q", "b", "small")
 		req := s.request()
 		if isMember {
@@ -89,8 +89,8 @@ func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
 func TestAPopThatWaitsForAnotherKeepsNoMemoryFromIt(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.pushLarge(produce.Terms{}, "a", "taken")
-	s.pushLarge(produce.Terms{}, "b", "left")
+	s.pushLarge(produce.MessageOptions{}, "a", "taken")
+	s.pushLarge(produce.MessageOptions{}, "b", "left")
 	first := s.beginPop(s.request())
 	second := s.beginPop(s.request())
 	s.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.AutoAck = true, "a", true })
@@ -103,8 +103,8 @@ func TestP4_APopThatWaitsForMemoryHidesNoOtherJobOfItsPool(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
 	s.options(func(o *state.Options) { o.Parallel, o.Priorities = true, true })
-	s.pushLarge(produce.Terms{Priority: 9}, "", "first")
-	s.pushLarge(produce.Terms{Priority: 9}, "", "second")
+	s.pushLarge(produce.MessageOptions{Priority: 9}, "", "first")
+	s.pushLarge(produce.MessageOptions{Priority: 9}, "", "second")
 	s.pushTo("q", "", "later")
 	waiting := s.beginPop(s.request())
 	s.pop(1).want("first")
@@ -116,7 +116,7 @@ func TestP4_APopThatHasReadItsJobsKeepsTheirMemory(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
 	s.options(func(o *state.Options) { o.Parallel = true })
-	s.pushLarge(produce.Terms{}, "", "large")
+	s.pushLarge(produce.MessageOptions{}, "", "large")
 	s.reopen() // so that the pop needs the disk
 	result := s.beginPop(s.request())
 	next, granted := s.budget.NewShare(), make(chan error, 1)
@@ -134,8 +134,8 @@ func TestAPopWithTheOverdraftJoinsNoRead(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
 	s.options(func(o *state.Options) { o.Parallel = true })
-	s.pushLarge(produce.Terms{}, "", "a")
-	s.pushLarge(produce.Terms{}, "", "b")
+	s.pushLarge(produce.MessageOptions{}, "", "a")
+	s.pushLarge(produce.MessageOptions{}, "", "b")
 	first := s.beginPop(s.request())
 	s.flushed()
 	second := s.beginPop(s.request())
@@ -148,9 +148,9 @@ func TestAPopWithTheOverdraftLeavesAReadThatAnotherRuns(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
 	s.options(func(o *state.Options) { o.Parallel = true })
-	s.pushLarge(produce.Terms{}, "a/~", "a1")
-	s.pushLarge(produce.Terms{}, "b/~", "b1")
-	s.pushLarge(produce.Terms{}, "b/~", "b2")
+	s.pushLarge(produce.MessageOptions{}, "a/~", "a1")
+	s.pushLarge(produce.MessageOptions{}, "b/~", "b1")
+	s.pushLarge(produce.MessageOptions{}, "b/~", "b2")
 	s.flushed()
 	ofBoth := s.request()
 	ofBoth.Batch, ofBoth.Partitions, ofBoth.PerPartition = 2, 2, 1
@@ -167,8 +167,8 @@ func TestNoMorePopsWaitForMemoryThanAPoolHasJobs(t *testing.T) {
 	s.options(func(o *state.Options) { o.Parallel, o.Priorities = true, true })
 	for _, round := range []string{"1", "2"} { // the pops of one round do not count in the next
 		assert.Assert(t, s.hog.Try(1<<20))
-		s.pushLarge(produce.Terms{Priority: 9}, "", "a"+round)
-		s.pushLarge(produce.Terms{Priority: 9}, "", "b"+round)
+		s.pushLarge(produce.MessageOptions{Priority: 9}, "", "a"+round)
+		s.pushLarge(produce.MessageOptions{Priority: 9}, "", "b"+round)
 		s.pushTo("q", "", "small"+round)
 		first := s.beginPop(s.request())
 		second := s.beginPop(s.request())
@@ -188,7 +188,7 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 		for i := range messages {
 			part, id := fmt.Sprint(random.IntN(3), "/~"), fmt.Sprint(i)
 			if random.IntN(3) == 0 {
-				s.pushLarge(produce.Terms{}, part, id)
+				s.pushLarge(produce.MessageOptions{}, part, id)
 			} else {
 				s.pushTo("q", part, id)
 			}
@@ -225,7 +225,7 @@ func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 	for _, c := range cases {
 		s := newShortage(t)
 		s.options(func(o *state.Options) { o.Parallel = c.isParallel })
-		s.pushLarge(produce.Terms{}, "", "large")
+		s.pushLarge(produce.MessageOptions{}, "", "large")
 		if c.isOnDisk {
 			s.reopen()
 		}
@@ -243,7 +243,7 @@ func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t, func(c *engine.Config) { c.AdmitBytes = 1 << 20 })
-	s.pushLarge(produce.Terms{}, "a", "large")
+	s.pushLarge(produce.MessageOptions{}, "a", "large")
 	leased := s.pop(1)
 	s.flushed()
 	item := func(bytes int) *produce.PushItem {

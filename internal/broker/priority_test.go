@@ -21,17 +21,17 @@ func newPriorityRig(t *testing.T) *rig {
 	return r
 }
 
-func itemWith(terms produce.Terms, part, id string) produce.PushItem {
+func itemWith(options produce.MessageOptions, part, id string) produce.PushItem {
 	return produce.PushItem{
-		Queue: "q", Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Terms: terms,
+		Queue: "q", Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Options: options,
 	}
 }
 
-func (r *rig) pushWith(terms produce.Terms, part string, ids ...string) {
+func (r *rig) pushWith(options produce.MessageOptions, part string, ids ...string) {
 	r.Helper()
 	var items []produce.PushItem
 	for _, id := range ids {
-		items = append(items, itemWith(terms, part, id))
+		items = append(items, itemWith(options, part, id))
 	}
 	_, err := r.storeEitherWay(items)
 	r.must(err)
@@ -54,9 +54,9 @@ func TestFL35_ABadPriorityIsRefusedOnlyWithTheOption(t *testing.T) {
 	ctx := context.Background()
 	large := make([]produce.PushItem, produce.PartItems+1)
 	for i := range large {
-		large[i] = itemWith(produce.Terms{Priority: 1}, fmt.Sprint(i%200), fmt.Sprint(i))
+		large[i] = itemWith(produce.MessageOptions{Priority: 1}, fmt.Sprint(i%200), fmt.Sprint(i))
 	}
-	large[len(large)-1].Terms.Priority = 10
+	large[len(large)-1].Options.Priority = 10
 	for _, maintenance := range []bool{false, true} {
 		r.maintenance(maintenance)
 		for _, items := range [][]produce.PushItem{large, large[len(large)-2:]} {
@@ -70,8 +70,8 @@ func TestFL35_ABadPriorityIsRefusedOnlyWithTheOption(t *testing.T) {
 	r.pop(1).want("")
 
 	r.options(func(o *state.Options) { o.Priorities = false })
-	r.pushWith(produce.Terms{Priority: 10}, "p", "a")
-	r.pushWith(produce.Terms{Priority: 3}, "p", "b")
+	r.pushWith(produce.MessageOptions{Priority: 10}, "p", "a")
+	r.pushWith(produce.MessageOptions{Priority: 3}, "p", "b")
 	for _, m := range r.pop(2).want("a b").Messages {
 		assert.Equal(t, m.Priority, uint8(0))
 	}
@@ -83,9 +83,9 @@ func TestFL36_AnUrgentMessagePullsItsPartitionForward(t *testing.T) {
 			r := newPriorityRig(t)
 			r.pop(1).want("")
 			r.pushTo("q", "bulk", "b1", "b2")
-			r.pushWith(produce.Terms{Priority: 5}, "middle", "m")
+			r.pushWith(produce.MessageOptions{Priority: 5}, "middle", "m")
 			r.pushTo("q", "p", "before")
-			r.pushWith(produce.Terms{Priority: 9}, "p", "urgent")
+			r.pushWith(produce.MessageOptions{Priority: 9}, "p", "urgent")
 			r.pushTo("q", "p", "after")
 			between(r)
 			assert.Equal(t, r.drainOneByOne(6), "before urgent m b1 after b2")
@@ -98,18 +98,18 @@ func TestFL37_PriorityComesBeforeFairnessAndAfterLimits(t *testing.T) {
 	r.setFlow(state.FlowPolicy{})
 	r.pop(1).want("")
 	r.pushKey("bulk", 1)
-	r.pushWith(produce.Terms{Priority: 9}, "held/0", "held")
+	r.pushWith(produce.MessageOptions{Priority: 9}, "held/0", "held")
 	r.pauseKey("held", 0)
 	for _, key := range []string{"a", "b"} {
 		for i := range 2 {
-			r.pushWith(produce.Terms{Priority: 4}, fmt.Sprint(key, "/", i), key)
+			r.pushWith(produce.MessageOptions{Priority: 4}, fmt.Sprint(key, "/", i), key)
 		}
 	}
 	assert.Equal(t, r.drainOneByOne(6), "a b a b bulk")
 	_, err := r.b.Admin.DeleteFlow(context.Background(), ofQueueMode)
 	r.must(err)
 	r.pushKey("later", 1)
-	r.pushWith(produce.Terms{Priority: 1}, "x", "x")
+	r.pushWith(produce.MessageOptions{Priority: 1}, "x", "x")
 	assert.Equal(t, r.drainOneByOne(3), "held x later")
 }
 
@@ -121,7 +121,7 @@ func TestFL37_UrgentMessagesDoNotDisturbTheSharesOfOthers(t *testing.T) {
 	r.pushKey("light", 100)
 	var got string
 	for i := range 100 {
-		r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("urgent/", i), "urgent", "urgent2")
+		r.pushWith(produce.MessageOptions{Priority: 9}, fmt.Sprint("urgent/", i), "urgent", "urgent2")
 		r.popReq(func(q *consume.PopRequest) { q.Batch, q.Partitions = 2, 1 })
 		got += r.drainOneByOne(1)
 	}
@@ -132,10 +132,10 @@ func TestFL37_UrgentMessagesDoNotDisturbTheSharesOfOthers(t *testing.T) {
 func TestFL37_TheOptionAppliesToStoredMessagesAndWaitingPops(t *testing.T) {
 	r := newPriorityRig(t)
 	poll := r.parkPoll()
-	r.pushWith(produce.Terms{Priority: 2}, "first", "first")
+	r.pushWith(produce.MessageOptions{Priority: 2}, "first", "first")
 	poll.gets("first")
 	r.pushTo("q", "a", "a1", "a2")
-	r.pushWith(produce.Terms{Priority: 2}, "b", "b1", "b2")
+	r.pushWith(produce.MessageOptions{Priority: 2}, "b", "b1", "b2")
 	r.options(func(o *state.Options) { o.Priorities = false })
 	assert.Equal(t, r.drainOneByOne(2), "a1 b1")
 	r.options(func(o *state.Options) { o.Priorities = true })
@@ -144,9 +144,9 @@ func TestFL37_TheOptionAppliesToStoredMessagesAndWaitingPops(t *testing.T) {
 
 func TestFL38_APartitionIsOutrankedWhileOnlyMoreUrgentOnesAreServed(t *testing.T) {
 	r := newPriorityRig(t)
-	r.pushWith(produce.Terms{Priority: 2}, "p", series("bulk", 200)...)
+	r.pushWith(produce.MessageOptions{Priority: 2}, "p", series("bulk", 200)...)
 	serveUrgent := func(id string) {
-		r.pushWith(produce.Terms{Priority: 7}, "urgent", id)
+		r.pushWith(produce.MessageOptions{Priority: 7}, "urgent", id)
 		assert.Equal(t, r.drainOneByOne(1), id)
 	}
 	serveUrgent("u1")
@@ -167,7 +167,7 @@ func TestFL38_OutrankedTakesThePlaceOfWorkersBehind(t *testing.T) {
 	r.pushTo("q", "p", "b1", "b2")
 	r.register()
 	r.pass(2 * state.Minute)
-	r.pushWith(produce.Terms{Priority: 1}, "urgent", "u")
+	r.pushWith(produce.MessageOptions{Priority: 1}, "urgent", "u")
 	assert.Equal(t, r.drainOneByOne(1), "u")
 	r.wantFindings("", "outranked:problem", "has the priority 0")
 	assert.Equal(t, r.drainOneByOne(1), "b1")
@@ -177,9 +177,9 @@ func TestFL38_OutrankedTakesThePlaceOfWorkersBehind(t *testing.T) {
 func TestFL39_ADuplicateAndRemovedMessagesHaveNoPriority(t *testing.T) {
 	r := newPriorityRig(t)
 	r.pushTo("q", "p", "a")
-	r.pushWith(produce.Terms{Priority: 9}, "p", "a")
+	r.pushWith(produce.MessageOptions{Priority: 9}, "p", "a")
 	assert.Equal(t, r.part("p").PriorityFrom(0), uint8(0))
-	r.pushWith(produce.Terms{Priority: 9}, "p", "b")
+	r.pushWith(produce.MessageOptions{Priority: 9}, "p", "b")
 	r.pushTo("q", "p", "c")
 	r.b.Engine.Locked(func() {
 		rec := r.b.Engine.Begin()
@@ -191,19 +191,19 @@ func TestFL39_ADuplicateAndRemovedMessagesHaveNoPriority(t *testing.T) {
 }
 
 func TestFL40_TermsSurviveEveryWayIntoAPartition(t *testing.T) {
-	terms := produce.Terms{Priority: 7, TTLSeconds: 600}
+	options := produce.MessageOptions{Priority: 7, TTLSeconds: 600}
 	ctx := context.Background()
 	for name, push := range map[string]func(*rig){
-		"staged": func(r *rig) { r.pushWith(terms, "p", series("m", produce.PartItems+1)...) },
+		"staged": func(r *rig) { r.pushWith(options, "p", series("m", produce.PartItems+1)...) },
 		"spooled": func(r *rig) {
 			r.maintenance(true)
-			r.pushWith(terms, "p", "m0")
+			r.pushWith(options, "p", "m0")
 			r.reopen()
 			r.maintenance(false)
 			r.must(r.b.Producer.DrainSpool())
 		},
 		"delayed": func(r *rig) {
-			item := itemWith(terms, "p", "m0")
+			item := itemWith(options, "p", "m0")
 			item.Delay = &produce.Delay{Micros: 3600 * state.Second}
 			_, err := r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
 			r.must(err)
@@ -218,7 +218,7 @@ func TestFL40_TermsSurviveEveryWayIntoAPartition(t *testing.T) {
 			r.flushed()
 			assert.Equal(t, r.part("p").PriorityFrom(0), uint8(7))
 			got := r.pop(1).want("m0")
-			assert.Equal(t, produce.TermsOf(got.Messages[0].Message), terms)
+			assert.Equal(t, produce.OptionsOf(got.Messages[0].Message), options)
 			got.ack("m0=dlq")
 			assert.Equal(t, r.page().Letters[0].Priority, uint8(7))
 		})

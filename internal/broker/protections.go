@@ -29,7 +29,7 @@ func (b *Broker) checkProtections() error {
 
 // CheckProtections repeats that check of the start for the records that have been applied since.
 func (r *Replica) CheckProtections() (err error) {
-	r.Engine.LockedFor(engine.JobReplica, func() { err = r.checkProtections() })
+	r.Engine.LockedFor(engine.TaskReplica, func() { err = r.checkProtections() })
 	return err
 }
 

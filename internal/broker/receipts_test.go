@@ -54,7 +54,7 @@ func (p *popped) settles(late bool, call string, want ...consume.ReceiptStatus) 
 	var got []consume.ReceiptStatus
 	var err error
 	if r.inTurn() {
-		r.turn(func(t *Turn) { got, err = t.Settle(r.Context(), req) })
+		r.inBatch(func(t *CommitBatch) { got, err = t.Settle(r.Context(), req) })
 	} else {
 		got, err = r.b.Consumer.Settle(r.Context(), req)
 	}

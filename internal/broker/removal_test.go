@@ -87,7 +87,8 @@ func failedOnce(t *testing.T) *rig {
 	r := newRig(t)
 	r.options(func(o *state.Options) { o.RetryLimit, o.LeaseTime = 2, 1800 })
 	_, err := r.storeEitherWay([]produce.PushItem{{
-		Queue: "q", Partition: "p", TxnID: []byte("old"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 600},
+		Queue: "q", Partition: "p", TxnID: []byte("old"), Payload: []byte("1"),
+		Options: produce.MessageOptions{TTLSeconds: 600},
 	}})
 	r.must(err)
 	r.pop(1).want("old").ack("old=failed:of-old")

@@ -73,7 +73,7 @@ func ConvertToReplica(cfg engine.Config, newLog func(last queend.LSN) Replicated
 
 // Apply applies the committed record that follows the last one. After an error the member must stop.
 func (r *Replica) Apply(lsn queend.LSN, rec []byte) (err error) {
-	r.Engine.LockedFor(engine.JobReplica, func() { err = r.Engine.Follow(lsn, rec) })
+	r.Engine.LockedFor(engine.TaskReplica, func() { err = r.Engine.Follow(lsn, rec) })
 	if err != nil {
 		return fmt.Errorf("%w: record %d of the leader: %w", datadir.ErrDamaged, lsn, err)
 	}
@@ -100,12 +100,14 @@ func (r *Replica) SetWall(least, most int64) {
 func (r *Replica) DiskFull() bool { return r.Engine.DiskIsFull() }
 
 // StorageFailure returns the failure of the last flush or checkpoint. It may be called at any time.
-func (r *Replica) StorageFailure() engine.JobFailure {
-	return r.Engine.Jobs.FirstFailure(engine.JobFlush, engine.JobCheckpoint)
+func (r *Replica) StorageFailure() engine.TaskFailure {
+	return r.Engine.Tasks.FirstFailure(engine.TaskFlush, engine.TaskCheckpoint)
 }
 
 // RecallFailure takes over a StorageFailure of an earlier replica. It may be called at any time.
-func (r *Replica) RecallFailure(f engine.JobFailure) { r.Engine.Jobs.Recall(f, r.Engine.Config.Now()) }
+func (r *Replica) RecallFailure(f engine.TaskFailure) {
+	r.Engine.Tasks.Recall(f, r.Engine.Config.Now())
+}
 
 // SetSuccessorReady lets pushes use half the reserve of a full disk, because another member is about to
 // take over. It may be called at any time.
@@ -147,7 +149,7 @@ func (r *Replica) SetPeerMemory(m MemoryStatus) { r.Engine.Replica.SetPeerMemory
 func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 	e := r.Engine
 	var last int64
-	e.LockedFor(engine.JobReplica, func() {
+	e.LockedFor(engine.TaskReplica, func() {
 		e.Lead()
 		last, r.step = e.State.LastTimestamp, max(wall-e.WallNow(), 0)
 		if e.Log.Last() != 0 {
@@ -164,7 +166,7 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 
 // Serve completes TakeOver. The Broker may be given requests when it returns.
 func (r *Replica) Serve() {
-	r.Engine.LockedFor(engine.JobReplica, func() {
+	r.Engine.LockedFor(engine.TaskReplica, func() {
 		// Log a timestamp after the step, or the next leader would move the leases by the same step again.
 		r.Engine.StepClock(r.step)
 		r.Engine.NoteDowntime()
@@ -175,8 +177,8 @@ func (r *Replica) Serve() {
 		}
 	})
 	r.startPlanning()
-	r.Engine.LockedFor(engine.JobReplica, func() { r.Engine.Replica.Serving.Store(true) })
-	r.Engine.NoteClockStep(engine.JobReplica)
+	r.Engine.LockedFor(engine.TaskReplica, func() { r.Engine.Replica.Serving.Store(true) })
+	r.Engine.NoteClockStep(engine.TaskReplica)
 	r.capacity.Wake()
 	r.Timers.Wake()
 	r.Producer.WakeDrain()
@@ -185,7 +187,7 @@ func (r *Replica) Serve() {
 // Snapshot passes the files of a single node with this replica's state to a sink, as Backup does.
 // The LSN of its Moment is that of the replicated log. It may be called at any time.
 func (r *Replica) Snapshot(ctx context.Context, to store.BackupSink) error {
-	return r.Store.Snapshot(engine.WithJob(ctx, engine.JobSnapshotSend), to)
+	return r.Store.Snapshot(engine.WithTask(ctx, engine.TaskSnapshotSend), to)
 }
 
 // Retire ends a replica whose log has been retired, without a last checkpoint (CL6). When it returns
@@ -193,7 +195,7 @@ func (r *Replica) Snapshot(ctx context.Context, to store.BackupSink) error {
 func (r *Replica) Retire() error {
 	r.StopWaiting()
 	r.Engine.StopBackground()
-	r.Store.EndJobs()
+	r.Store.EndTasks()
 	return r.Store.Shutdown()
 }
 

@@ -65,7 +65,7 @@ func TestALimitedDiscoveryIsWokenOnlyForItsQueues(t *testing.T) {
 	r.discover("", "[] []")
 	req, woken := discovery(r.scope("shop.mine")), 0
 	req.Wait = true
-	turn := r.b.BeginTurn()
+	turn := r.b.BeginCommitBatch()
 	poll, err := turn.Pop(&req, func() { woken++ })
 	r.must(err)
 	defer poll.Leave()

@@ -25,7 +25,7 @@ func (r *rig) sendKeyed(names ...string) (sent []produce.Sent, err error) {
 	}
 	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.turn(func(t *Turn) { sent, err = t.Send(r.Context(), req) })
+		r.inBatch(func(t *CommitBatch) { sent, err = t.Send(r.Context(), req) })
 	}
 	if err == engine.ErrMustWait {
 		return r.b.Producer.Send(r.Context(), req)

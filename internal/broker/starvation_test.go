@@ -66,7 +66,7 @@ func TestFL46_AnExpiredMessageIsPassedAlthoughTheSamePopUsesUpALimit(t *testing.
 		t.Run(fmt.Sprint("priority ", priority), func(t *testing.T) {
 			underScarcity(t, func(r *rig, part string, settle func()) {
 				r.options(func(o *state.Options) { o.Priorities = true })
-				r.pushWith(produce.Terms{TTLSeconds: 10, Priority: priority}, part, "x")
+				r.pushWith(produce.MessageOptions{TTLSeconds: 10, Priority: priority}, part, "x")
 				r.pushKey("a", 20)
 				settle()
 				r.pass(11 * state.Second)
@@ -164,11 +164,11 @@ func TestFL16_AKeyKeepsItsTurnAlthoughThePopHasChosenItsLastUrgentPartition(t *t
 	r.setFlow(state.FlowPolicy{})
 	r.pop(1).want("")
 	for i := range 100 {
-		r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("a/", i), "a")
-		r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+		r.pushWith(produce.MessageOptions{Priority: 9}, fmt.Sprint("a/", i), "a")
+		r.pushWith(produce.MessageOptions{Priority: 9}, fmt.Sprint("b/", i), "b")
 	}
-	r.pushWith(produce.Terms{Priority: 9}, "small/0", "urgent")
-	r.pushWith(produce.Terms{}, "small/1", "later")
+	r.pushWith(produce.MessageOptions{Priority: 9}, "small/0", "urgent")
+	r.pushWith(produce.MessageOptions{}, "small/1", "later")
 	got := r.work(4)
 	assert.Assert(t, slices.Contains(got, "urgent"), got)
 }
@@ -228,11 +228,11 @@ func TestFL17_SharesFollowTheWeightsIfEveryResponseIsFull(t *testing.T) {
 		r.overrideKey("a", state.KeyLimits{Weight: int64(c.weight)})
 		r.pop(1).want("")
 		for i := range 100 {
-			r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("a/", i%c.partitions), fmt.Sprint("a", i))
-			r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+			r.pushWith(produce.MessageOptions{Priority: 9}, fmt.Sprint("a/", i%c.partitions), fmt.Sprint("a", i))
+			r.pushWith(produce.MessageOptions{Priority: 9}, fmt.Sprint("b/", i), "b")
 		}
 		if c.lessUrgent {
-			r.pushWith(produce.Terms{}, "a/later", "later")
+			r.pushWith(produce.MessageOptions{}, "a/later", "later")
 		}
 		got := r.work(44, func(q *consume.PopRequest) { q.Partitions, q.PerPartition = c.chosen, 1 })
 		toB, want := len(slices.DeleteFunc(got, func(id string) bool { return id != "b" })), 44/(1+c.weight)

@@ -17,39 +17,42 @@ func (b *Broker) tasks() []engine.Task {
 		shipping = time.Hour // they have nothing to do, and should not wake an idle broker
 	}
 	return []engine.Task{
-		{Job: engine.JobWheel, Every: time.Microsecond, Wake: e.TimerSignal, Tick: e.TickTask},
-		{Job: engine.JobEphemeral, Every: time.Second, Wake: EphemeralOf(b).Signal, Tick: EphemeralOf(b).TickTask},
-		{Job: engine.JobSpool, Every: time.Second, Wake: b.Producer.DrainSignal, Run: b.Producer.DrainSpool},
-		{Job: engine.JobClock, Every: time.Second, Run: e.FollowClock},
-		{Job: engine.JobMemoryCheck, Every: time.Second, Wake: e.MemorySignal, Run: steps(b.checkMemory)},
-		{Job: engine.JobTimers, Every: time.Second, Wake: b.Timers.Signal, Run: b.Timers.Fire},
-		{Job: engine.JobTimerCompaction, Every: time.Second, Run: b.Timers.Compact},
-		{Job: engine.JobTimeouts, Every: time.Second, Wake: b.Consumer.Timeouts.Signal, Run: steps(b.Consumer.TimeOut)},
-		{Job: engine.JobRedrive, Every: time.Second, Wake: b.Redrives.Signal, Run: b.Redrives.Run, Report: true},
-		{Job: engine.JobOverflow, Every: time.Minute, Wake: b.capacity.Signal, Run: b.capacity.Run, Report: true},
-		{Job: engine.JobFlush, Every: time.Second, Wake: st.Signal, Run: st.FlushIfDue},
-		{Job: engine.JobSweep, Every: time.Second,
+		{Kind: engine.TaskWheel, Every: time.Microsecond, Wake: e.TimerSignal, Tick: e.TickTask},
+		{Kind: engine.TaskEphemeral, Every: time.Second, Wake: EphemeralOf(b).Signal, Tick: EphemeralOf(b).TickTask},
+		{Kind: engine.TaskSpool, Every: time.Second, Wake: b.Producer.DrainSignal, Run: b.Producer.DrainSpool},
+		{Kind: engine.TaskClock, Every: time.Second, Run: e.FollowClock},
+		{Kind: engine.TaskMemoryCheck, Every: time.Second, Wake: e.MemorySignal, Run: steps(b.checkMemory)},
+		{Kind: engine.TaskTimers, Every: time.Second, Wake: b.Timers.Signal, Run: b.Timers.Fire},
+		{Kind: engine.TaskTimerCompaction, Every: time.Second, Run: b.Timers.Compact},
+		{
+			Kind: engine.TaskTimeouts, Every: time.Second, Wake: b.Consumer.Timeouts.Signal,
+			Run: steps(b.Consumer.TimeOut),
+		},
+		{Kind: engine.TaskRedrive, Every: time.Second, Wake: b.Redrives.Signal, Run: b.Redrives.Run, Report: true},
+		{Kind: engine.TaskOverflow, Every: time.Minute, Wake: b.capacity.Signal, Run: b.capacity.Run, Report: true},
+		{Kind: engine.TaskFlush, Every: time.Second, Wake: st.Signal, Run: st.FlushIfDue},
+		{Kind: engine.TaskSweep, Every: time.Second,
 			Run: steps(b.KV.Sweep, b.Streams.Sweep, b.Admin.ForgetEndedPauses, b.Producer.DropExpiredKeys)},
-		{Job: engine.JobSweep, Every: time.Second, Run: steps(b.Jobs.Sweep)},
-		{Job: engine.JobRetention, Every: retention, Run: steps(b.retention.Run)},
-		{Job: engine.JobOverflow, Every: time.Second, Run: b.capacity.Expire},
-		{Job: engine.JobLosses, Every: time.Second, Run: steps(func() { b.Losses.Log(false) })},
-		{Job: engine.JobMerge, Every: time.Second, Run: st.MergeIfDue, Report: true},
-		{Job: engine.JobDedupIndex, Every: time.Second, Run: st.IndexIfDue},
-		{Job: engine.JobDedupIndex, Every: time.Second, Run: st.CompactIndex}, // goes on during a long build
-		{Job: engine.JobCheckpoint, Every: time.Second, Run: st.CheckpointIfDue},
-		{Job: engine.JobPack, Every: time.Second, Run: steps(e.Pack)},
-		{Job: engine.JobDelete, Every: retention, Run: steps(st.DeleteRetiredFiles)},
-		{Job: engine.JobGauges, Every: time.Hour, Wake: b.Inspect.Signal, Run: steps(b.Inspect.RefreshGauges)},
-		{Job: engine.JobHistory, Every: history, Run: steps(b.maintainHistory)},
-		{Job: engine.JobBackupLog, Every: shipping, Run: b.Shipper.ShipIfDue},
-		{Job: engine.JobBackupBase, Every: shipping, Run: b.Shipper.BaseIfDue},
-		{Job: engine.JobObjectRead, Every: time.Second, Run: b.Offloader.CheckIfDue},
-		{Job: engine.JobObjectRead, Every: shipping, Run: steps(st.TrimCache)},
-		{Job: engine.JobOffload, Every: time.Second, Run: b.Offloader.RunIfDue},
-		{Job: engine.JobErase, Every: time.Second, Wake: b.Eraser.LeadSignal, Run: steps(b.Eraser.Lead)},
-		{Job: engine.JobScrub, Every: time.Second, Wake: b.Eraser.ScrubSignal, Run: steps(b.Eraser.Scrub)},
-		{Job: engine.JobKeyCheck, Every: time.Second, Run: b.keys.FinishIfDue},
+		{Kind: engine.TaskSweep, Every: time.Second, Run: steps(b.Jobs.Sweep)},
+		{Kind: engine.TaskRetention, Every: retention, Run: steps(b.retention.Run)},
+		{Kind: engine.TaskOverflow, Every: time.Second, Run: b.capacity.Expire},
+		{Kind: engine.TaskLosses, Every: time.Second, Run: steps(func() { b.Losses.Log(false) })},
+		{Kind: engine.TaskMerge, Every: time.Second, Run: st.MergeIfDue, Report: true},
+		{Kind: engine.TaskDedupIndex, Every: time.Second, Run: st.IndexIfDue},
+		{Kind: engine.TaskDedupIndex, Every: time.Second, Run: st.CompactIndex}, // goes on during a long build
+		{Kind: engine.TaskCheckpoint, Every: time.Second, Run: st.CheckpointIfDue},
+		{Kind: engine.TaskPack, Every: time.Second, Run: steps(e.Pack)},
+		{Kind: engine.TaskDelete, Every: retention, Run: steps(st.DeleteRetiredFiles)},
+		{Kind: engine.TaskGauges, Every: time.Hour, Wake: b.Inspect.Signal, Run: steps(b.Inspect.RefreshGauges)},
+		{Kind: engine.TaskHistory, Every: history, Run: steps(b.maintainHistory)},
+		{Kind: engine.TaskBackupLog, Every: shipping, Run: b.Shipper.ShipIfDue},
+		{Kind: engine.TaskBackupBase, Every: shipping, Run: b.Shipper.BaseIfDue},
+		{Kind: engine.TaskObjectRead, Every: time.Second, Run: b.Offloader.CheckIfDue},
+		{Kind: engine.TaskObjectRead, Every: shipping, Run: steps(st.TrimCache)},
+		{Kind: engine.TaskOffload, Every: time.Second, Run: b.Offloader.RunIfDue},
+		{Kind: engine.TaskErase, Every: time.Second, Wake: b.Eraser.LeadSignal, Run: steps(b.Eraser.Lead)},
+		{Kind: engine.TaskScrub, Every: time.Second, Wake: b.Eraser.ScrubSignal, Run: steps(b.Eraser.Scrub)},
+		{Kind: engine.TaskKeyCheck, Every: time.Second, Run: b.keys.FinishIfDue},
 	}
 }
 
@@ -76,7 +79,7 @@ func (b *Broker) Maintain() (err error) {
 	b.Engine.CheckDisk()
 	for _, t := range b.tasks() {
 		// The key check reads on goroutines, which a manual broker must not start.
-		if t.Tick == nil && t.Job != engine.JobSpool && t.Job != engine.JobKeyCheck {
+		if t.Tick == nil && t.Kind != engine.TaskSpool && t.Kind != engine.TaskKeyCheck {
 			err = cmp.Or(err, b.Engine.RunOnce(t))
 		}
 	}

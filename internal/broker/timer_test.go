@@ -216,7 +216,7 @@ func TestAReadThatFailsOnlyBecauseTheLeadIsLostIsNotLogged(t *testing.T) {
 	r.applyTimers(timerOp("k", state.Minute))
 	r.flushed()
 	r.reopen()
-	r.b.Store.EndJobs()
+	r.b.Store.EndTasks()
 	_, err := r.b.Timers.Peek(r.Context(), state.DefaultTenant, "q", "k")
 	assert.ErrorContains(t, err, "the leader has changed")
 	r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "k"})

@@ -18,18 +18,18 @@ func (r *rig) meteredRounds(pause int64) {
 		before := r.b.Engine.Timings()
 		r.must(r.b.Engine.RunOnce(task))
 		after := r.b.Engine.Timings()
-		assert.Equal(r, after.LockWaits, before.LockWaits, "%v took the lock as a request", task.Job)
+		assert.Equal(r, after.LockWaits, before.LockWaits, "%v took the lock as a request", task.Kind)
 		listed := false
 		for i, job := range after.Jobs {
 			was := before.Jobs[i]
-			if job.Name != task.Job.String() {
-				assert.Equal(r, job, was, "during %v", task.Job)
+			if job.Name != task.Kind.String() {
+				assert.Equal(r, job, was, "during %v", task.Kind)
 				continue
 			}
 			listed = true
 			assert.Assert(r, job.Locked-was.Locked <= job.Worked-was.Worked, "%+v after %+v", job, was)
 		}
-		assert.Assert(r, listed, task.Job.String())
+		assert.Assert(r, listed, task.Kind.String())
 	}
 }
 

@@ -57,7 +57,7 @@ func scatteredJobs(t *testing.T, n int) (s *testBroker, open []int) {
 	for i := range items {
 		items[i] = produce.PushItem{Queue: "q", Payload: []byte(strconv.Itoa(i))}
 		if i < 4 {
-			items[i].Terms.Priority = 5
+			items[i].Options.Priority = 5
 		}
 		if i%2 == 1 {
 			open = append(open, i)

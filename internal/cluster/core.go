@@ -149,7 +149,7 @@ func (c *core) tick() {
 			c.tenure.stream.wantAll()
 		}
 		c.guards.checkProgress()
-		c.guards.vouchIfDue()
+		c.guards.keepProofIfDue()
 		c.guards.checkDamage()
 		c.handover.checkBacklog()
 		c.peers.checkPaces(c.ownReport())

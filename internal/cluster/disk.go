@@ -112,7 +112,7 @@ func (c *core) openLog(replica string) (*raftlog.Log, error) {
 		Dir: datadir.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
 		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
 		CacheBytes: engine.FitCache(b, raftlog.DefaultCacheBytes),
-		RunSpare:   func(work func()) { c.meters.Run(engine.JobLogSpare, work) },
+		RunSpare:   func(work func()) { c.meters.Run(engine.TaskLogSpare, work) },
 		OnSpare: func(err error) {
 			if err != nil && !sparesFailing {
 				c.logger.Warn("cluster: spare log files cannot be preallocated or deleted; retrying", "error", err)

@@ -38,7 +38,7 @@ type fitness struct {
 	handover *handover
 	receiver *receiver
 
-	failure   engine.JobFailure
+	failure   engine.TaskFailure
 	failedAt  queend.LSN // how far the broker had come then
 	flushedAt int64      // when the flushes last kept up
 
@@ -55,8 +55,8 @@ func (f *fitness) trouble() string {
 		return f.receiver.trouble()
 	case f.room.full:
 		return whyFull
-	case f.failure.Job != "":
-		return fmt.Sprintf("its last %s has failed: %.300s", f.failure.Job, f.failure.Error)
+	case f.failure.Kind != "":
+		return fmt.Sprintf("its last %s has failed: %.300s", f.failure.Kind, f.failure.Error)
 	case f.tenure != nil && f.tenure.replica.Backlogged() && f.since(f.flushedAt) >= stallLimit:
 		return whyBacklog
 	}
@@ -86,7 +86,7 @@ func (f *fitness) check() {
 func (f *fitness) noteFailure(t *tenure) {
 	own := t.replica.StorageFailure()
 	switch {
-	case t.knowsFailure || own.Job != "" || f.failure.Job == "":
+	case t.knowsFailure || own.Kind != "" || f.failure.Kind == "":
 		f.failure, f.failedAt, t.knowsFailure = own, t.stream.Durable(), true
 	case t.stream.Durable() >= f.failedAt:
 		t.replica.RecallFailure(f.failure)

@@ -117,10 +117,10 @@ func (g *guards) logCaution() {
 	})
 }
 
-// vouchIfDue lets the log of a member that has caught up keep proof that it is whole, for the next start.
-func (g *guards) vouchIfDue() {
+// keepProofIfDue lets the log of a member that has caught up keep proof that it is whole, for the next start.
+func (g *guards) keepProofIfDue() {
 	if log := g.disk.log; !g.cautious && !log.Whole() && !g.running[jobCleanup] {
-		g.startJob(jobCleanup, func() (func(), error) { return nil, log.Vouch() })
+		g.startJob(jobCleanup, func() (func(), error) { return nil, log.KeepProof() })
 	}
 }
 

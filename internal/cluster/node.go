@@ -110,7 +110,7 @@ func (n *Node) spawn(work func()) bool {
 	return n.ctx.Err() == nil
 }
 
-func (n *Node) spawnJob(job engine.Job, work func()) {
+func (n *Node) spawnJob(job engine.TaskKind, work func()) {
 	n.spawn(func() { n.core.meters.Run(job, work) })
 }
 
@@ -122,7 +122,7 @@ func (n *Node) tick() {
 		case <-n.ctx.Done():
 			return
 		case <-ticker.C:
-			n.core.meters.Run(engine.JobRaftTick, n.core.tick)
+			n.core.meters.Run(engine.TaskRaftTick, n.core.tick)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (h *nodeHost) sendReport(to uint64, address string, report []byte) {
 
 func (h *nodeHost) sendSnapshot(address string, m *raftpb.Message, from *broker.Replica) {
 	n := (*Node)(h)
-	n.spawnJob(engine.JobSnapshotSend, func() { n.core.sender.sent(m, n.transferSnapshot(address, m, from)) })
+	n.spawnJob(engine.TaskSnapshotSend, func() { n.core.sender.sent(m, n.transferSnapshot(address, m, from)) })
 }
 
 func (h *nodeHost) forget(id uint64) {

@@ -270,7 +270,7 @@ func TestAPopThatATurnGivesUpHidesNoMessageFromItsRepetition(t *testing.T) {
 	_, b := startAlone(t, func(*engine.Config) {})
 	push(t, b, 0, 10)
 	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
-	turn := b.BeginTurn()
+	turn := b.BeginCommitBatch()
 	poll, err := turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q"}, func() {})
 	assert.NilError(t, err)
 	poll.Once()

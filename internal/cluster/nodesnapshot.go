@@ -31,7 +31,7 @@ type snapshotPace struct {
 }
 
 func (p snapshotPace) WaitN(ctx context.Context, n int) (err error) {
-	p.meters.Rest(engine.JobSnapshotSend, func() { err = p.Limiter.WaitN(ctx, n) })
+	p.meters.Rest(engine.TaskSnapshotSend, func() { err = p.Limiter.WaitN(ctx, n) })
 	return err
 }
 
@@ -88,7 +88,7 @@ func (s *snapshotSink) Add(name string, size int64, r io.Reader) error {
 func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
 	r := &incomingSnapshot{core: n.core, from: from}
 	var err error
-	n.core.meters.Run(engine.JobSnapshotReceive, func() { err = peer.Receive(conn, n.core.dir.Incoming(), r) })
+	n.core.meters.Run(engine.TaskSnapshotReceive, func() { err = peer.Receive(conn, n.core.dir.Incoming(), r) })
 	if err != nil {
 		n.core.logger.Warn("cluster: a snapshot could not be received", "from", from.From, "error", err)
 	}

@@ -148,7 +148,7 @@ func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
 	assert.NilError(t, err)
 	assert.NilError(t, log.KeepEndMark(m.config.machine()))
 	assertNoted("the mark of a log that is not known to be whole")
-	assert.NilError(t, errors.Join(log.Vouch(), log.Close()))
+	assert.NilError(t, errors.Join(log.KeepProof(), log.Close()))
 	assertNoted("a mark that names the last entry")
 	mark := filepath.Join(datadir.RaftLog(replica), "end")
 	flipByte(t, mark, 12)
@@ -174,7 +174,7 @@ func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 	})
 	t.Run("by the end mark, if all checkpoints have one state, as on an idle member", func(t *testing.T) {
 		longer, _ := startAlone(t, func(*engine.Config) {})
-		assert.NilError(t, longer.core.disk.log.Vouch())
+		assert.NilError(t, longer.core.disk.log.KeepProof())
 		longer.stop()
 		mark, err := os.ReadFile(matching(t, longer.config.Broker.Dir, "replica/*/raft/end")[0])
 		assert.NilError(t, err)

@@ -67,9 +67,9 @@ const (
 )
 
 // meteredAs names the jobs in metrics and profiles.
-var meteredAs = [jobKinds]engine.Job{
-	jobWrite: engine.JobRaftWrite, jobBroker: engine.JobReplica, jobCleanup: engine.JobRaftCleanup,
-	jobRead: engine.JobRaftRead, jobEncode: engine.JobRaftEncode, jobMeasure: engine.JobRaftMeasure,
+var meteredAs = [jobKinds]engine.TaskKind{
+	jobWrite: engine.TaskRaftWrite, jobBroker: engine.TaskReplica, jobCleanup: engine.TaskRaftCleanup,
+	jobRead: engine.TaskRaftRead, jobEncode: engine.TaskRaftEncode, jobMeasure: engine.TaskRaftMeasure,
 }
 
 // brokerApplied returns the last entry whose records the loaded broker has, or 0.

@@ -37,7 +37,7 @@ import (
 //	simlocks_test.go      holders of a lock
 //	simtimers_test.go     timers, and transactions with riders
 //	simflow_test.go       flow policies, and workers under their limits
-//	simterms_test.go      priorities and lifetimes
+//	simpriorities_test.go priorities and lifetimes
 //	simfilter_test.go     a filtered group
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simjobs_test.go       the jobs of a parallel queue
@@ -190,7 +190,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditMessages)
 	s.do(s.auditDeliveries)
 	s.do(s.auditTimers)
-	s.do(s.auditTerms)
+	s.do(s.auditPriorities)
 	s.do(s.auditFilter)
 	s.do(s.auditReceipts)
 	s.do(s.auditJobs)

@@ -85,15 +85,15 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 
 // inTurn carries out an operation in a commit batch half of the time, as the event loop does. Otherwise,
 // or if the batch cannot do it, it calls the broker's own method.
-func (s *sim) inTurn(b *simBroker, batched func(*broker.Turn) error, plain func() error) error {
+func (s *sim) inTurn(b *simBroker, batched func(*broker.CommitBatch) error, plain func() error) error {
 	if s.chance(0.5) {
 		return plain()
 	}
 	s.reach("commit batches")
-	turn := b.replica.BeginTurn()
-	err := batched(turn)
+	batch := b.replica.BeginCommitBatch()
+	err := batched(batch)
 	s.sleep(b.process.scheduling()) // other requests join the batch
-	switch ended := turn.End(); {
+	switch ended := batch.End(); {
 	case errors.Is(err, engine.ErrMustWait):
 		return plain()
 	case err != nil:
@@ -139,7 +139,7 @@ func (s *sim) startClients() (stop func()) {
 		every(800*time.Millisecond, s.useRiders)
 		every(300*time.Millisecond, s.workUnderLimits)
 		every(600*time.Millisecond, s.changeSidePolicy)
-		every(200*time.Millisecond, s.useTerms)
+		every(200*time.Millisecond, s.usePriorities)
 		every(200*time.Millisecond, s.useReceipts)
 		every(400*time.Millisecond, s.useFilter)
 		every(300*time.Millisecond, s.useParallelQueue)
@@ -181,8 +181,8 @@ func (s *sim) push(send simSender, messages ...*simMessage) simOutcome {
 	}
 	var results []produce.PushResult
 	outcome := send("push", func(ctx context.Context, b *simBroker) error {
-		return s.inTurn(b, func(turn *broker.Turn) (err error) {
-			results, err = turn.Push(ctx, state.DefaultTenant, nil, items)
+		return s.inTurn(b, func(batch *broker.CommitBatch) (err error) {
+			results, err = batch.Push(ctx, state.DefaultTenant, nil, items)
 			return err
 		}, func() (err error) {
 			results, err = b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)

@@ -85,13 +85,13 @@ func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 func (s *sim) poll(b *simBroker, req *consume.PopRequest, l *simLease) error {
 	req.Wait, req.TimeoutMS = s.chance(0.5), 400
 	woken := false
-	turn := b.replica.BeginTurn()
-	poll, err := turn.Pop(req, func() { woken = true })
-	for done := false; err == nil; turn = b.replica.BeginTurn() {
+	batch := b.replica.BeginCommitBatch()
+	poll, err := batch.Pop(req, func() { woken = true })
+	for done := false; err == nil; batch = b.replica.BeginCommitBatch() {
 		woken, l.until = false, b.process.leaseEnd(req.LeaseSeconds)
-		l.PopResult, done, err = turn.Next(poll)
+		l.PopResult, done, err = batch.Next(poll)
 		s.sleep(0) // Next may have started a goroutine that reads
-		if ended := turn.End(); err == nil && done {
+		if ended := batch.End(); err == nil && done {
 			return ended
 		}
 		for err == nil && !woken {
@@ -169,8 +169,8 @@ func (s *sim) ack(send simSender, l *simLease, signal consume.Signal) simOutcome
 	items := simAckItems(l.PopResult, messages, signal)
 	var results []consume.AckResult
 	outcome, success := s.settle(send, l, "ack", func(ctx context.Context, b *simBroker) (bool, error) {
-		err := s.inTurn(b, func(turn *broker.Turn) (err error) {
-			results, err = turn.Ack(ctx, state.DefaultTenant, l.group, items)
+		err := s.inTurn(b, func(batch *broker.CommitBatch) (err error) {
+			results, err = batch.Ack(ctx, state.DefaultTenant, l.group, items)
 			return err
 		}, func() (err error) {
 			results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, l.group, items)

@@ -241,7 +241,7 @@ func (s *sim) auditFollowed() {
 	}
 }
 
-// The new leader knows the notes and outcomes from following the log, and after the restart from a checkpoint.
+// The new leader knows the annotations and outcomes from following the log, and after the restart from a checkpoint.
 func TestScriptedANewLeaderKnowsHowEachJobHasEndedJ1A21(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {

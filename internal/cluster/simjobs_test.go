@@ -52,7 +52,7 @@ func (s *sim) pushJobs(n int, priority int32) {
 		for i := range items {
 			id := strconv.Itoa(first + i)
 			items[i] = produce.PushItem{Queue: simParallel, TxnID: []byte(id), Payload: simPayload(id)}
-			items[i].Terms.Priority = priority + try
+			items[i].Options.Priority = priority + try
 		}
 		outcome := s.request("push parallel jobs", func(ctx context.Context, b *simBroker) error {
 			_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)

@@ -34,24 +34,24 @@ type sim struct {
 	tasks   int          // that have not ended
 	awaited []*simBroker // those for whose log a task waits
 
-	members  []*simMember
-	maxDrift float64    // of the clocks of new ones
-	machines int        // that have had an address of their own
-	removing *simMember // by the operator
-	network  simNetwork
-	ledger   simLedger
-	leases   simLeases
-	permits  []*simPermit
-	claims   []limits.Claim // of simLimited
-	terms    simTerms
-	receipts simReceipts
-	jobs     []*simJobRecord
-	followed []*simFollowedJob
-	filtered map[string]bool // the transaction ids that simFiltered has received
-	timers   []*simTimer
-	digests  simDigests
-	causes   simCauses
-	bucket   *simBucket // nil in most runs
+	members    []*simMember
+	maxDrift   float64    // of the clocks of new ones
+	machines   int        // that have had an address of their own
+	removing   *simMember // by the operator
+	network    simNetwork
+	ledger     simLedger
+	leases     simLeases
+	permits    []*simPermit
+	claims     []limits.Claim // of simLimited
+	priorities simOptions
+	receipts   simReceipts
+	jobs       []*simJobRecord
+	followed   []*simFollowedJob
+	filtered   map[string]bool // the transaction ids that simFiltered has received
+	timers     []*simTimer
+	digests    simDigests
+	causes     simCauses
+	bucket     *simBucket // nil in most runs
 
 	history hash.Hash64
 	printed bool // the trace is printed as well as hashed

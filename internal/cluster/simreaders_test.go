@@ -34,7 +34,7 @@ func (s *sim) requireBucketError(of *simMember, want string) {
 // offloadError returns the failure of a leader's last attempt to offload.
 func (m *simMember) offloadError() string {
 	jobs := m.serving().replica.Telemetry.Health().Jobs
-	return jobs[slices.IndexFunc(jobs, func(j engine.JobStatus) bool { return j.Name == "offload" })].Error
+	return jobs[slices.IndexFunc(jobs, func(j engine.TaskStatus) bool { return j.Name == "offload" })].Error
 }
 
 // dropURL restarts a member without a bucket.

@@ -99,8 +99,8 @@ func (s *sim) sendLetter(partition, key string) simOutcome {
 	}
 	var sent []produce.Sent
 	outcome := s.request("send", func(ctx context.Context, b *simBroker) error {
-		return s.inTurn(b, func(turn *broker.Turn) (err error) {
-			sent, err = turn.Send(ctx, req)
+		return s.inTurn(b, func(batch *broker.CommitBatch) (err error) {
+			sent, err = batch.Send(ctx, req)
 			return err
 		}, func() (err error) {
 			sent, err = b.replica.Producer.Send(ctx, req)
@@ -151,8 +151,8 @@ func (s *sim) settleLetter(send simSender, r *simReceipt, complete bool, seconds
 	began, until := s.now, r.until
 	outcome := send("settle", func(ctx context.Context, b *simBroker) error {
 		until = b.process.leaseEnd(seconds)
-		return s.inTurn(b, func(turn *broker.Turn) (err error) {
-			results, err = turn.Settle(ctx, req)
+		return s.inTurn(b, func(batch *broker.CommitBatch) (err error) {
+			results, err = batch.Settle(ctx, req)
 			return err
 		}, func() (err error) {
 			results, err = b.replica.Consumer.Settle(ctx, req)

@@ -299,7 +299,7 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 		unblock := func() { s.checkNoError(os.Remove(segments), "unblocking the segment files") }
 		block()
 		leader.flushesFail = true
-		for began := s.now; c.fitness.failure.Job == ""; s.runFor(10 * time.Millisecond) {
+		for began := s.now; c.fitness.failure.Kind == ""; s.runFor(10 * time.Millisecond) {
 			s.require(s.now-began < time.Minute, "no flush has failed")
 			s.mustPush(leader)
 		}
@@ -472,7 +472,7 @@ func TestScriptedFailureOfAnEarlierBrokerEndsWithNothingToFlushCL29(t *testing.T
 	script(t, func(s *sim, _ *simMember, followers []*simMember) {
 		c := followers[0].process.core
 		c.do(func() {
-			c.fitness.failure = engine.JobFailure{Job: "flush", Error: "an input/output error"}
+			c.fitness.failure = engine.TaskFailure{Kind: "flush", Error: "an input/output error"}
 			c.tenure.stream.retire()
 		})
 		s.await(2*time.Second, "the member is well", func() bool { return c.fitness.trouble() == "" })

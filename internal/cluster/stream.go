@@ -86,7 +86,7 @@ func (s *stream) Wait(ctx context.Context, lsn queend.LSN) error {
 
 func (s *stream) Confirm(ctx context.Context, lsn queend.LSN) error { return s.wait(ctx, lsn, true) }
 
-func (s *stream) BeginTurn() {}
+func (s *stream) BeginCommitBatch() {}
 
 func (s *stream) EndTurn() error { return s.Confirm(context.Background(), s.Last()) }
 

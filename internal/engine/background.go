@@ -9,16 +9,16 @@ import (
 	"queend"
 )
 
-// Task declares when a background job runs. It has either Run or Tick.
+// Task declares when a background task runs. It has either Run or Tick.
 type Task struct {
-	Job   Job
+	Kind  TaskKind
 	Every time.Duration
 	Wake  <-chan struct{} // starts a round early; may be nil
 	Run   func() error
 	Tick  func() (wait int64) // returns the microseconds until its next round, which replace Every
 
-	// Report makes each round an Attempt. It does not suit a job that requests or other jobs also do, or whose
-	// idle rounds must not clear a failure. Such a job reports from where it does the work.
+	// Report makes each round an Attempt. It does not suit a task that requests or other tasks also do, or whose
+	// idle rounds must not clear a failure. Such a task reports from where it does the work.
 	Report bool
 }
 
@@ -26,7 +26,7 @@ type Task struct {
 // interval, because a failed flush wakes itself and would otherwise retry without a pause.
 func (e *Engine) Start(t Task) {
 	e.done.Go(func() {
-		pprof.SetGoroutineLabels(jobLabels[t.Job])
+		pprof.SetGoroutineLabels(jobLabels[t.Kind])
 		tick := time.NewTicker(t.Every)
 		defer tick.Stop()
 		for woken := t.Wake; ; {
@@ -38,7 +38,7 @@ func (e *Engine) Start(t Task) {
 			}
 			woken = t.Wake
 			if t.Tick != nil {
-				e.Meters.Run(t.Job, func() { tick.Reset(max(time.Duration(t.Tick())*time.Microsecond, 1)) })
+				e.Meters.Run(t.Kind, func() { tick.Reset(max(time.Duration(t.Tick())*time.Microsecond, 1)) })
 			} else if e.RunOnce(t) != nil {
 				woken = nil
 			}
@@ -48,10 +48,10 @@ func (e *Engine) Start(t Task) {
 
 // RunOnce does one round of a task that has Run.
 func (e *Engine) RunOnce(t Task) error {
-	e.Meters.count(t.Job, running, 1)
-	defer e.Meters.count(t.Job, running, -1)
+	e.Meters.count(t.Kind, running, 1)
+	defer e.Meters.count(t.Kind, running, -1)
 	if t.Report {
-		return e.Attempt(t.Job, t.Run)
+		return e.Attempt(t.Kind, t.Run)
 	}
 	return t.Run()
 }

@@ -137,16 +137,16 @@ func (e *Engine) readWall() (r WallRange, known bool) {
 
 // FollowClock is NoteClockStep, and returns when a step is durable.
 func (e *Engine) FollowClock() error {
-	if lsn := e.NoteClockStep(JobClock); lsn != 0 {
+	if lsn := e.NoteClockStep(TaskClock); lsn != 0 {
 		return e.Log.Wait(context.Background(), lsn)
 	}
 	return nil
 }
 
 // NoteClockStep commits a step if the system clock has made one, and returns its record or 0.
-func (e *Engine) NoteClockStep(job Job) (lsn queend.LSN) {
+func (e *Engine) NoteClockStep(kind TaskKind) (lsn queend.LSN) {
 	var step int64
-	e.LockedFor(job, func() { step, lsn = e.followClock() })
+	e.LockedFor(kind, func() { step, lsn = e.followClock() })
 	rounded := func(micros int64) time.Duration {
 		return (time.Duration(micros) * time.Microsecond).Round(time.Millisecond)
 	}

@@ -33,7 +33,7 @@ type cpuBudget struct {
 	mu        sync.Mutex
 	pressure  float64 // from 0 without waits to 1 at LongWait
 	updated   int64
-	busyUntil [jobCount]int64
+	busyUntil [taskCount]int64
 }
 
 // NoteWait reports that a request has waited for the state lock, or for the others in its commit batch.
@@ -45,7 +45,7 @@ func (b *cpuBudget) NoteWait(wait time.Duration) {
 
 // RestAfter returns how long a job must rest after it has worked until now. One that is late need not share with the
 // others, but it still leaves half of the time to requests that wait.
-func (b *cpuBudget) RestAfter(job Job, worked, now int64, late bool) (rest int64) {
+func (b *cpuBudget) RestAfter(job TaskKind, worked, now int64, late bool) (rest int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	faded := b.pressure - float64(max(now-b.updated, 0))/float64(waitMemory)
@@ -62,10 +62,10 @@ func (b *cpuBudget) RestAfter(job Job, worked, now int64, late bool) (rest int64
 }
 
 // jobsPerCPU counts a job and the others that are at work.
-func (b *cpuBudget) jobsPerCPU(job Job, now int64) float64 {
+func (b *cpuBudget) jobsPerCPU(job TaskKind, now int64) float64 {
 	jobs := 1
 	for other, until := range b.busyUntil {
-		if Job(other) != job && until > now {
+		if TaskKind(other) != job && until > now {
 			jobs++
 		}
 	}

@@ -37,7 +37,7 @@ func diskMarks(c *Config) (high, low int64) {
 // explicitly is a plain percentage, whatever the free space.
 func (e *Engine) CheckDisk() {
 	used, total, err := e.Config.StatDisk(e.Config.Dir)
-	e.Report(JobDiskCheck, err)
+	e.Report(TaskDiskCheck, err)
 	if err != nil || total == 0 {
 		return // some FUSE file systems report no size: the gate stays as it is
 	}

@@ -38,7 +38,7 @@ type Engine struct {
 	Replica *Replica          // nil on a single node
 
 	mu        sync.Mutex // the state lock; guards this block
-	holder    Job
+	holder    TaskKind
 	waits     lockWaits
 	State     *state.State
 	clock     timekeeper
@@ -49,7 +49,7 @@ type Engine struct {
 	freezes   map[state.QueueKey]*freeze
 
 	Meters    *Meters
-	Jobs      jobTable
+	Tasks     Tasks
 	shipped   atomic.Uint64 // see Shipped
 	disk      diskGate
 	memory    memoryGate
@@ -83,7 +83,7 @@ func New(cfg Config) (*Engine, error) {
 	e.share.sleep = e.Sleep
 	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
-	if e.Jobs.bucket = cfg.Objects.Store != nil; e.Jobs.bucket {
+	if e.Tasks.bucket = cfg.Objects.Store != nil; e.Tasks.bucket {
 		e.Bucket = &objstore.Counter{Store: cfg.Objects.Store}
 	}
 	e.Admission.lag.allowed = cfg.TailBytes / 2
@@ -135,10 +135,10 @@ func (e *Engine) Plan(step func() (done bool), load func() error) error {
 }
 
 // PlanFor is Plan for a background job.
-func (e *Engine) PlanFor(job Job, step func() (done bool), load func() error) error {
+func (e *Engine) PlanFor(kind TaskKind, step func() (done bool), load func() error) error {
 	for {
 		var done bool
-		e.LockedFor(job, func() { done = step() })
+		e.LockedFor(kind, func() { done = step() })
 		if done {
 			return nil
 		}

@@ -35,7 +35,7 @@ func (e *Engine) NextMessageID(last queend.ID, timestamp int64) queend.ID {
 }
 
 // NewID is MintID for callers that do not hold the lock.
-func (e *Engine) NewID(job Job) (id queend.ID) {
+func (e *Engine) NewID(job TaskKind) (id queend.ID) {
 	e.LockedFor(job, func() { id = e.MintID(e.Now()) })
 	return id
 }

@@ -13,9 +13,9 @@ import (
 // reported to Config.OnFail, which ends the process.
 func (e *Engine) Locked(fn func()) { e.LockedFor(Request, fn) }
 
-// LockedFor is Locked for a background job, which is charged for the hold, and may have to let requests go first.
-func (e *Engine) LockedFor(job Job, fn func()) {
-	e.lock(job)
+// LockedFor is Locked for a background task, which is charged for the hold, and may have to let requests go first.
+func (e *Engine) LockedFor(kind TaskKind, fn func()) {
+	e.lock(kind)
 	sound := false
 	defer func() {
 		if !sound {
@@ -37,24 +37,24 @@ func (e *Engine) Unlocked(fn func()) {
 }
 
 // Holder returns for whom the caller holds the lock.
-func (e *Engine) Holder() Job { return e.holder }
+func (e *Engine) Holder() TaskKind { return e.holder }
 
 // lock reads no clock for a request that finds the lock free. TryLock is as fair as Lock, because it fails while the
 // mutex is being handed to goroutines that have waited for a millisecond.
-func (e *Engine) lock(job Job) {
+func (e *Engine) lock(kind TaskKind) {
 	switch {
-	case job == JobReplica: // it serves the leader's requests
+	case kind == TaskReplica: // it serves the leader's requests
 		e.awaitLock()
-		e.Meters.count(job, holding, 1)
-	case job != Request:
-		e.lockInTurn(job)
-		e.Meters.count(job, holding, 1)
+		e.Meters.count(kind, holding, 1)
+	case kind != Request:
+		e.lockInTurn(kind)
+		e.Meters.count(kind, holding, 1)
 	case e.mu.TryLock():
 		e.waits.counts[0].Add(1)
 	default:
 		e.waits.add(e.awaitLock())
 	}
-	e.holder = job
+	e.holder = kind
 }
 
 func (e *Engine) awaitLock() (wait time.Duration) {
@@ -92,14 +92,14 @@ func (w *lockWaits) add(wait time.Duration) {
 
 // Timings says where the time of a broker goes.
 type Timings struct {
-	Jobs          []JobTimes
+	Jobs          []TaskTimes
 	LockWaits     log.Spread // of each acquisition of the state lock by a request, in microseconds
 	LockWaitTotal time.Duration
 }
 
 // Timings does not take the state lock.
 func (e *Engine) Timings() Timings {
-	t := Timings{Jobs: e.jobTimes(), LockWaitTotal: time.Duration(e.waits.total.Load())}
+	t := Timings{Jobs: e.taskTimes(), LockWaitTotal: time.Duration(e.waits.total.Load())}
 	for i := range t.LockWaits {
 		t.LockWaits[i] = e.waits.counts[i].Load()
 	}

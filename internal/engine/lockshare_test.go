@@ -12,23 +12,23 @@ import (
 func TestAJobLeavesTheLockToRequestsForAsLongAsItHasKeptThemWaiting(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
-		job       Job
+		job       TaskKind
 		alone     bool
 		hold, gap time.Duration
 		want      []time.Duration
 	}{
-		"long holds":            {job: JobTimers, hold: 3 * ms, want: []time.Duration{3 * ms, 3 * ms, 3 * ms}},
-		"short holds add up":    {job: JobSweep, hold: ms / 2, want: []time.Duration{ms}},
-		"a gap counts":          {job: JobSweep, hold: 3 * ms, gap: ms, want: []time.Duration{2 * ms, 2 * ms, 2 * ms}},
-		"a suspension":          {job: JobSweep, hold: time.Hour, want: []time.Duration{20 * ms, 20 * ms, 20 * ms}},
-		"a job that rests":      {job: JobRetention, hold: 3 * ms, gap: 3 * ms},
-		"no request":            {job: JobSweep, hold: 3 * ms, alone: true},
-		"a flush":               {job: JobFlush, hold: 3 * ms},
-		"a base, which flushes": {job: JobBackupBase, hold: 3 * ms},
-		"a snapshot":            {job: JobSnapshotSend, hold: 3 * ms},
-		"the dedup index":       {job: JobDedupIndex, hold: 3 * ms},
-		"the wheel":             {job: JobWheel, hold: 3 * ms},
-		"replication":           {job: JobReplica, hold: 3 * ms},
+		"long holds":            {job: TaskTimers, hold: 3 * ms, want: []time.Duration{3 * ms, 3 * ms, 3 * ms}},
+		"short holds add up":    {job: TaskSweep, hold: ms / 2, want: []time.Duration{ms}},
+		"a gap counts":          {job: TaskSweep, hold: 3 * ms, gap: ms, want: []time.Duration{2 * ms, 2 * ms, 2 * ms}},
+		"a suspension":          {job: TaskSweep, hold: time.Hour, want: []time.Duration{20 * ms, 20 * ms, 20 * ms}},
+		"a job that rests":      {job: TaskRetention, hold: 3 * ms, gap: 3 * ms},
+		"no request":            {job: TaskSweep, hold: 3 * ms, alone: true},
+		"a flush":               {job: TaskFlush, hold: 3 * ms},
+		"a base, which flushes": {job: TaskBackupBase, hold: 3 * ms},
+		"a snapshot":            {job: TaskSnapshotSend, hold: 3 * ms},
+		"the dedup index":       {job: TaskDedupIndex, hold: 3 * ms},
+		"the wheel":             {job: TaskWheel, hold: 3 * ms},
+		"replication":           {job: TaskReplica, hold: 3 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e, pass := meteredEngine(t)
@@ -49,7 +49,7 @@ func TestAJobLeavesTheLockToRequestsForAsLongAsItHasKeptThemWaiting(t *testing.T
 				request.Wait()
 				pass(c.gap)
 			}
-			e.LockedFor(JobGauges, func() {}) // another job owes nothing
+			e.LockedFor(TaskGauges, func() {}) // another job owes nothing
 			assert.DeepEqual(t, absences, c.want)
 		})
 	}

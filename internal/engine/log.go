@@ -14,7 +14,7 @@ type Log interface {
 	Last() queend.LSN
 	Durable() queend.LSN
 	Wait(ctx context.Context, lsn queend.LSN) error
-	BeginTurn()
+	BeginCommitBatch()
 	EndTurn() error
 	Roll()
 	DropThrough(lsn queend.LSN) error

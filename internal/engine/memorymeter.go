@@ -7,7 +7,7 @@ import (
 )
 
 // The size of the state is the live heap less what the caches hold. That also counts the buffers of requests and
-// background jobs, which must not close the gate. The estimate therefore rises by at most largeEntityBytes for each
+// background tasks, which must not close the gate. The estimate therefore rises by at most largeEntityBytes for each
 // new entity: a queue, group, label, cursor, timer, note, dead letter, or a new or unpacked partition. Any further
 // rise of the heap counts only after it has lasted for memoryWindow, unless it is part of MemoryUse.Counted.
 const (
@@ -47,7 +47,8 @@ func (g *growth) count(s *state.State) int64 {
 	created := g.partitions.rise(int(s.LastPartition))
 	unpacked := g.unpacked.rise(s.Partitions.Len() - s.Partitions.Packed())
 	g.rises += max(created, unpacked) // a new partition is in both
-	g.rises += g.timers.rise(s.Timers.Len()) + g.notes.rise(s.Notes.Len()) + g.deadLetters.rise(len(s.DeadLetters))
+	g.rises += g.timers.rise(s.Timers.Len()) + g.notes.rise(s.JobAnnotations.Len()) +
+		g.deadLetters.rise(len(s.DeadLetters))
 	g.rises += g.labels.rise(len(s.Labels))
 	return g.rises + s.CursorsAdded + int64(s.LastQueue) + int64(s.LastGroup)
 }
@@ -142,7 +143,7 @@ func (e *Engine) CheckMemory(known func() MemoryUse) {
 	measure := func(collect bool) (s memorySample, collections uint64) {
 		live, collections := e.Config.MeasureHeap(collect)
 		var use MemoryUse
-		e.LockedFor(JobMemoryCheck, func() {
+		e.LockedFor(TaskMemoryCheck, func() {
 			use = known()
 			use.Counted += e.State.Rows.Bytes
 			s.added = e.memory.growth.count(e.State)

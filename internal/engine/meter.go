@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Meters count the time of the background jobs. Time counts for the job whose goroutine spends it, so the flush within
-// a checkpoint counts for the checkpoint. They can be read while the state lock is stuck.
+// Meters count the time of the background tasks. Time counts for the task whose goroutine spends it, so the flush
+// within a checkpoint counts for the checkpoint. They can be read while the state lock is stuck.
 type Meters struct {
 	// now is not Config.Now, because most holds of the lock are shorter than its microsecond. Only rests depend on it.
 	now  func() time.Duration
-	jobs [jobCount]meter
+	jobs [taskCount]meter
 }
 
 // MetersOf returns the meters of a configuration. All brokers of its later copies share them, so the counters of a
@@ -25,8 +25,8 @@ func MetersOf(c *Config) *Meters {
 	return c.meters
 }
 
-// JobTimes is the elapsed time that the goroutines of a job have spent, including a round that is under way.
-type JobTimes struct {
+// TaskTimes is the elapsed time that the goroutines of a task have spent, including a round that is under way.
+type TaskTimes struct {
 	Name   string
 	Worked time.Duration // in rounds, without the rests
 	Rested time.Duration
@@ -44,13 +44,13 @@ const (
 
 type meter struct {
 	mu      sync.Mutex
-	times   JobTimes
+	times   TaskTimes
 	through time.Duration   // the moment up to which times is counted
 	active  [activities]int // the goroutines in each activity since then
 }
 
-// count brings the times of a job up to date and returns them. It then adds goroutines to an activity.
-func (ms *Meters) count(j Job, a activity, goroutines int) JobTimes {
+// count brings the times of a task up to date and returns them. It then adds goroutines to an activity.
+func (ms *Meters) count(j TaskKind, a activity, goroutines int) TaskTimes {
 	m := &ms.jobs[j]
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,51 +64,54 @@ func (ms *Meters) count(j Job, a activity, goroutines int) JobTimes {
 	return m.times
 }
 
-func (ms *Meters) during(j Job, a activity, fn func()) {
+func (ms *Meters) during(j TaskKind, a activity, fn func()) {
 	ms.count(j, a, 1)
 	defer ms.count(j, a, -1)
 	fn()
 }
 
-// Run counts a round of a job, and gives the calling goroutine the job's profile label for good.
-func (ms *Meters) Run(j Job, round func()) {
+// Run counts a round of a task, and gives the calling goroutine the task's profile label for good.
+func (ms *Meters) Run(j TaskKind, round func()) {
 	pprof.SetGoroutineLabels(jobLabels[j])
 	ms.during(j, running, round)
 }
 
 // Rest counts a part of a round as rest.
-func (ms *Meters) Rest(j Job, sleep func()) { ms.during(j, resting, sleep) }
+func (ms *Meters) Rest(j TaskKind, sleep func()) { ms.during(j, resting, sleep) }
 
-// jobLabels are made once, because some jobs of a cluster run for every commit.
-var jobLabels = func() (all [jobCount]context.Context) {
-	for j, name := range jobNames {
+// jobLabels are made once, because some tasks of a cluster run for every commit.
+var jobLabels = func() (all [taskCount]context.Context) {
+	for j, name := range taskNames {
 		all[j] = pprof.WithLabels(context.Background(), pprof.Labels("job", name))
 	}
 	return all
 }()
 
-// jobTimes returns the times of the jobs that this broker has.
-func (e *Engine) jobTimes() (all []JobTimes) {
-	for j := JobFlush; j < jobCount; j++ {
-		isStep := j == JobCleanup || j == JobDiskCheck || j == JobObjectCleanup || j == JobObjectCache // of another job
-		needsCluster := j >= JobReplica && e.Replica == nil
+// taskTimes returns the times of the tasks that this broker has.
+func (e *Engine) taskTimes() (all []TaskTimes) {
+	for j := TaskFlush; j < taskCount; j++ {
+		// Of another task.
+		isStep := j == TaskCleanup || j == TaskDiskCheck || j == TaskObjectCleanup || j == TaskObjectCache
+		needsCluster := j >= TaskReplica && e.Replica == nil
 		if isStep || needsCluster {
 			continue
 		}
 		times := e.Meters.count(j, running, 0)
-		times.Name = jobNames[j]
+		times.Name = taskNames[j]
 		all = append(all, times)
 	}
 	return all
 }
 
-type jobKey struct{}
+type taskKey struct{}
 
-// WithJob marks a context as that of a job, for code that requests and jobs share.
-func WithJob(ctx context.Context, j Job) context.Context { return context.WithValue(ctx, jobKey{}, j) }
+// WithTask marks a context as that of a task, for code that requests and tasks share.
+func WithTask(ctx context.Context, j TaskKind) context.Context {
+	return context.WithValue(ctx, taskKey{}, j)
+}
 
-// JobOf returns the job of a context, or Request.
-func JobOf(ctx context.Context) Job {
-	j, _ := ctx.Value(jobKey{}).(Job)
+// TaskOf returns the task of a context, or Request.
+func TaskOf(ctx context.Context) TaskKind {
+	j, _ := ctx.Value(taskKey{}).(TaskKind)
 	return j
 }

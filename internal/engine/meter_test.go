@@ -23,26 +23,26 @@ func meteredEngine(t *testing.T) (e *Engine, pass func(time.Duration)) {
 	return e, func(d time.Duration) { now.Add(int64(d)) }
 }
 
-func busyJobs(e *Engine) []JobTimes {
-	return slices.DeleteFunc(e.Timings().Jobs, func(j JobTimes) bool { return j == JobTimes{Name: j.Name} })
+func busyJobs(e *Engine) []TaskTimes {
+	return slices.DeleteFunc(e.Timings().Jobs, func(j TaskTimes) bool { return j == TaskTimes{Name: j.Name} })
 }
 
 func TestAJobIsChargedOnlyForItsOwnTime(t *testing.T) {
 	e, pass := meteredEngine(t)
 	pass(1)
-	assert.NilError(t, e.RunOnce(Task{Job: JobMerge, Run: func() error {
+	assert.NilError(t, e.RunOnce(Task{Kind: TaskMerge, Run: func() error {
 		pass(2)
-		e.Meters.Rest(JobMerge, func() { pass(4) })
-		e.LockedFor(JobMerge, func() {
+		e.Meters.Rest(TaskMerge, func() { pass(4) })
+		e.LockedFor(TaskMerge, func() {
 			pass(8)
 			e.Unlocked(func() { e.Locked(func() { pass(16) }) })
 			pass(32)
-			assert.DeepEqual(t, busyJobs(e), []JobTimes{{"merge", 2 + 8 + 16 + 32, 4, 8 + 32}})
+			assert.DeepEqual(t, busyJobs(e), []TaskTimes{{"merge", 2 + 8 + 16 + 32, 4, 8 + 32}})
 		})
 		return nil
 	}}))
 	pass(64)
-	assert.DeepEqual(t, busyJobs(e), []JobTimes{{"merge", 2 + 8 + 16 + 32, 4, 8 + 32}})
+	assert.DeepEqual(t, busyJobs(e), []TaskTimes{{"merge", 2 + 8 + 16 + 32, 4, 8 + 32}})
 	assert.Equal(t, e.Timings().LockWaits, log.Spread{1})
 }
 
@@ -79,10 +79,10 @@ func TestATaskRunsUnderItsProfileLabel(t *testing.T) {
 	e, _ := meteredEngine(t)
 	defer e.StopBackground()
 	wake := make(chan struct{})
-	e.Start(Task{Job: JobRedrive, Every: time.Hour, Wake: wake, Run: func() error { return nil }})
+	e.Start(Task{Kind: TaskRedrive, Every: time.Hour, Wake: wake, Run: func() error { return nil }})
 	wake <- struct{}{}
 	var stacks strings.Builder
 	assert.NilError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
 	assert.Assert(t, strings.Contains(stacks.String(), `{"job":"redrive"}`), stacks.String())
-	assert.Equal(t, jobNames[JobSnapshotReceive], "snapshot_receive")
+	assert.Equal(t, taskNames[TaskSnapshotReceive], "snapshot_receive")
 }

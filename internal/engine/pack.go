@@ -12,7 +12,7 @@ const packAhead = 1500 * state.Millisecond
 
 // Pack does a round of packing dormant partitions.
 func (e *Engine) Pack() {
-	e.LockedFor(JobPack, func() {
+	e.LockedFor(TaskPack, func() {
 		at := e.Now()
 		if e.StrainsMemory(e.State.Partitions.Len() - e.State.Partitions.Packed()) {
 			at += packAhead

@@ -5,28 +5,28 @@ import "queend/internal/state"
 // RetryAfter is the pause after a failure of expensive work on the local disk.
 const RetryAfter = 5 * state.Second
 
-// pauses space the attempts of a job that fails, and double from first to longest. The other jobs have none, and
+// pauses space the attempts of a task that fails, and double from first to longest. The other tasks have none, and
 // are tried again in their next round.
-var pauses = [jobCount]struct{ first, longest int64 }{
-	JobCheckpoint:    {RetryAfter, RetryAfter},
-	JobDedupIndex:    {RetryAfter, RetryAfter}, // for all queues; their pushes search the runs meanwhile
-	JobErase:         {state.Second, 30 * state.Second},
-	JobScrub:         {state.Second, 30 * state.Second},
-	JobBackupLog:     {state.Second, 30 * state.Second},
-	JobBackupBase:    {5 * state.Second, 5 * state.Minute},
-	JobOffload:       {state.Second, state.Minute},
-	JobObjectCleanup: {state.Second, state.Minute},
+var pauses = [taskCount]struct{ first, longest int64 }{
+	TaskCheckpoint:    {RetryAfter, RetryAfter},
+	TaskDedupIndex:    {RetryAfter, RetryAfter}, // for all queues; their pushes search the runs meanwhile
+	TaskErase:         {state.Second, 30 * state.Second},
+	TaskScrub:         {state.Second, 30 * state.Second},
+	TaskBackupLog:     {state.Second, 30 * state.Second},
+	TaskBackupBase:    {5 * state.Second, 5 * state.Minute},
+	TaskOffload:       {state.Second, state.Minute},
+	TaskObjectCleanup: {state.Second, state.Minute},
 }
 
-// Pausing reports whether a job has failed, and it is too early for its next attempt.
-func (e *Engine) Pausing(j Job) bool {
-	last := e.Jobs.outcome(j)
+// Pausing reports whether a task has failed, and it is too early for its next attempt.
+func (e *Engine) Pausing(j TaskKind) bool {
+	last := e.Tasks.outcome(j)
 	return last.pause > 0 && e.Config.Now() < last.at+last.pause
 }
 
-// Attempt runs work and reports its outcome, unless the job is pausing. While the broker closes, an error is no
+// Attempt runs work and reports its outcome, unless the task is pausing. While the broker closes, an error is no
 // failure.
-func (e *Engine) Attempt(j Job, work func() error) error {
+func (e *Engine) Attempt(j TaskKind, work func() error) error {
 	if e.Pausing(j) {
 		return nil
 	}

@@ -23,7 +23,7 @@ func (*StandingLog) Append([]byte) queend.LSN {
 func (*StandingLog) Wait(context.Context, queend.LSN) error                       { return nil }
 func (*StandingLog) Confirm(context.Context, queend.LSN) error                    { return nil }
 func (*StandingLog) Read(_, _ queend.LSN, _ func(queend.LSN, []byte) error) error { return nil }
-func (*StandingLog) BeginTurn()                                                   {}
+func (*StandingLog) BeginCommitBatch()                                            {}
 func (*StandingLog) EndTurn() error                                               { return nil }
 func (*StandingLog) Roll()                                                        {}
 func (*StandingLog) DropThrough(queend.LSN) error                                 { return nil }

@@ -28,7 +28,7 @@ func (e *Engine) wakeTimerLoop() { Notify(e.TimerSignal) }
 
 // Tick fires the timers that are due, and advances sweeps and deferred indexing. It returns the
 // time at which it should run again.
-func (e *Engine) Tick(job Job) (next int64) {
+func (e *Engine) Tick(job TaskKind) (next int64) {
 	e.LockedFor(job, func() {
 		sweeping, indexing := e.advanceSweeps(), e.State.AdvanceIndex()
 		next = e.fireDue()
@@ -61,8 +61,8 @@ func (e *Engine) CatchUp() {
 
 // TickTask is Tick as a round of the timer loop. It returns the time until the next.
 func (e *Engine) TickTask() (wait int64) {
-	wait = e.Tick(JobWheel)
-	e.LockedFor(JobWheel, func() { wait -= e.Now() })
+	wait = e.Tick(TaskWheel)
+	e.LockedFor(TaskWheel, func() { wait -= e.Now() })
 	if wait > 0 && e.Following() {
 		return state.Day // its clock moves only in Follow, which fires the timers itself
 	}

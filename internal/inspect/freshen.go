@@ -108,7 +108,7 @@ func (svc *Service) measureLeftovers() {
 	r.mu.Unlock()
 	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
 		var current bool // a report may have measured it meanwhile
-		svc.LockedFor(engine.JobGauges, func() {
+		svc.LockedFor(engine.TaskGauges, func() {
 			current = svc.holds(svc.measured[queues[i].ID], queues[i], svc.Now())
 		})
 		if !current {

@@ -78,7 +78,7 @@ func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
 }
 
 func (svc *Service) versionOf(q *state.Queue) version {
-	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance, bucketFails: svc.Jobs.Failing(engine.JobObjectRead)}
+	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance, bucketFails: svc.Tasks.Failing(engine.TaskObjectRead)}
 }
 
 // Gauges returns the gauges of the queues of all tenants, in a time that does not depend on the
@@ -114,7 +114,7 @@ func (svc *Service) RefreshGauges() {
 	if !svc.refreshWanted.Swap(false) {
 		return
 	}
-	_, outdated := svc.sortOut(engine.JobGauges)
+	_, outdated := svc.sortOut(engine.TaskGauges)
 	for _, o := range outdated {
 		if o.rested && !svc.Stopping() {
 			svc.measureInBackground(o.queue)
@@ -123,7 +123,7 @@ func (svc *Service) RefreshGauges() {
 }
 
 func (svc *Service) measureInBackground(q *state.Queue) {
-	if _, err := svc.measure(engine.JobGauges, q, new(int64(math.MaxInt64))); err != nil {
+	if _, err := svc.measure(engine.TaskGauges, q, new(int64(math.MaxInt64))); err != nil {
 		svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue", q.Name)
 	}
 }
@@ -155,7 +155,7 @@ func (svc *Service) forgetDeleted(pace *pacer) {
 }
 
 // sortOut returns the gauges that still hold, and the other queues in the order of their cost.
-func (svc *Service) sortOut(job engine.Job) (current []QueueGauges, outdated []outdatedQueue) {
+func (svc *Service) sortOut(job engine.TaskKind) (current []QueueGauges, outdated []outdatedQueue) {
 	svc.LockedFor(job, func() {
 		pace := pacer{svc: svc, now: svc.Now()}
 		svc.forgetDeleted(&pace)
@@ -192,7 +192,7 @@ func (m *measurement) agedTo(now int64) QueueGauges {
 var errOverBudget = errors.New("the measurement needs too many reads")
 
 // measure measures a queue, keeps the result, and subtracts the visits from a budget.
-func (svc *Service) measure(job engine.Job, q *state.Queue, budget *int64) (*measurement, error) {
+func (svc *Service) measure(job engine.TaskKind, q *state.Queue, budget *int64) (*measurement, error) {
 	m := &measurement{QueueGauges: QueueGauges{Tenant: q.Tenant, Queue: q.Name}, until: state.Never, oldest: state.Never}
 	var groups []*state.Group
 	var walk, delay, backlog int64
@@ -223,7 +223,7 @@ func (svc *Service) measure(job engine.Job, q *state.Queue, budget *int64) (*mea
 		if m.visits > *budget {
 			return nil, errOverBudget
 		}
-		v, err := svc.survey(engine.WithJob(context.Background(), job), g)
+		v, err := svc.survey(engine.WithTask(context.Background(), job), g)
 		m.visits += walk + int64(v.reads)*visitsPerRead
 		if err != nil {
 			return nil, err
@@ -257,7 +257,7 @@ func (svc *Service) measure(job engine.Job, q *state.Queue, budget *int64) (*mea
 }
 
 // countDeadLetters counts the dead letters of a queue by group.
-func (svc *Service) countDeadLetters(job engine.Job, q *state.Queue) map[string]int {
+func (svc *Service) countDeadLetters(job engine.TaskKind, q *state.Queue) map[string]int {
 	counts := map[string]int{}
 	for last := (*state.DeadLetter)(nil); ; runtime.Gosched() {
 		var some []*state.DeadLetter

@@ -20,8 +20,8 @@ type Health struct {
 	// Undecryptable counts reads of data that no key decrypts. EncryptionError explains them.
 	EncryptionError string
 	Undecryptable   uint64
-	Held            bool               // retention and timers wait for an operator after a restore (OS15)
-	Jobs            []engine.JobStatus // one per kind of background job
+	Held            bool                // retention and timers wait for an operator after a restore (OS15)
+	Jobs            []engine.TaskStatus // one per kind of background job
 
 	Memory        engine.MemoryStatus
 	MemoryWarning string // with its remedy; in a cluster it may be about another member
@@ -30,14 +30,14 @@ type Health struct {
 // Degraded reports whether the broker serves requests but needs an operator.
 func (h *Health) Degraded() bool {
 	return h.EncryptionError != "" || h.Held || len(h.Lost) > 0 || h.Memory.Level >= engine.MemoryFull ||
-		slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
+		slices.ContainsFunc(h.Jobs, func(j engine.TaskStatus) bool { return j.Error != "" })
 }
 
 // Health does not wait for the log.
 func (svc *Telemetry) Health() Health {
 	full, percent := svc.DiskFull()
 	h := Health{
-		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Jobs.Statuses(),
+		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Tasks.Statuses(),
 		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.ObjectReads().Lost,
 		Memory: svc.Memory(), MemoryWarning: svc.MemoryAdvice(),
 	}

@@ -16,7 +16,7 @@ import (
 // the queues that have changed since their last sample.
 func (svc *Service) SampleBacklogs() {
 	var queues []*state.Queue
-	svc.LockedFor(engine.JobHistory, func() {
+	svc.LockedFor(engine.TaskHistory, func() {
 		now := svc.Now()
 		for _, q := range svc.State.Queues {
 			if !q.IsInternal() && traffic.WantsBacklog(q, now) {
@@ -35,7 +35,7 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	var changes uint64
 	var groups []*state.Group
 	var due bool
-	svc.LockedFor(engine.JobHistory, func() {
+	svc.LockedFor(engine.TaskHistory, func() {
 		counters, now := traffic.Of(q), svc.Now()
 		changes, groups = counters.Changes, slices.Collect(q.ActiveGroups)
 		if messages, current := traffic.KnownBacklog(q); current {
@@ -47,10 +47,10 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	if !due {
 		return
 	}
-	ctx := engine.WithJob(context.Background(), engine.JobHistory)
+	ctx := engine.WithTask(context.Background(), engine.TaskHistory)
 	var backlog int64
 	if len(groups) == 0 {
-		svc.eachPartition(engine.JobHistory, q, q.WalkBusy, func(p *state.Partition) { backlog += p.Retained() })
+		svc.eachPartition(engine.TaskHistory, q, q.WalkBusy, func(p *state.Partition) { backlog += p.Retained() })
 	}
 	for _, g := range groups {
 		var lag int64
@@ -60,12 +60,12 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 		}
 		backlog = max(backlog, lag)
 	}
-	svc.LockedFor(engine.JobHistory, func() { svc.traffic.NoteBacklog(q, changes, backlog) })
+	svc.LockedFor(engine.TaskHistory, func() { svc.traffic.NoteBacklog(q, changes, backlog) })
 }
 
 // eachPartition calls visit, which needs no disk, for a view of each partition of a walk, in short holds of the lock.
 func (svc *Service) eachPartition(
-	job engine.Job, q *state.Queue, begin func() state.Walk, visit func(*state.Partition),
+	job engine.TaskKind, q *state.Queue, begin func() state.Walk, visit func(*state.Partition),
 ) {
 	svc.LockedFor(job, func() {
 		for walk := begin(); ; svc.Unlocked(runtime.Gosched) {

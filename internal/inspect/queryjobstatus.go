@@ -16,7 +16,7 @@ import (
 // mayBeUnusual reports whether the job of a message may be in another state than the cursors suggest.
 func (svc *Queries) mayBeUnusual(p *state.Partition, off queend.Offset) bool {
 	s := svc.State
-	return s.ShelvesOf(p.Queue) != nil || p.ExpiresFrom(off) || s.HasCancels(p)
+	return s.OutcomeQueueOf(p.Queue) != nil || p.ExpiresFrom(off) || s.HasCancels(p)
 }
 
 // statusOfJob returns the status of a message for the group of a job.

@@ -117,7 +117,7 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	for _, c := range slices.Concat(waiting.rows(), running.rows()) {
 		reads++
 		if err == nil {
-			err = svc.examine(engine.JobOf(ctx), g, c.partition, nil, func(s *standing, _ int64) {
+			err = svc.examine(engine.TaskOf(ctx), g, c.partition, nil, func(s *standing, _ int64) {
 				if s.lag > 0 {
 					v.addOldest(s)
 				}
@@ -125,7 +125,7 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 		}
 	}
 	if !v.delivered { // after the walk, during which a partition may have been removed
-		svc.LockedFor(engine.JobOf(ctx), func() { v.delivered = svc.State.ConsumedEarlier(g) })
+		svc.LockedFor(engine.TaskOf(ctx), func() { v.delivered = svc.State.ConsumedEarlier(g) })
 	}
 	v.reads = reads
 	return v, err

@@ -25,7 +25,7 @@ func (svc *Telemetry) SaveHistory(end bool) {
 		return
 	}
 	var points []traffic.QueuePoint
-	svc.LockedFor(engine.JobHistory, func() {
+	svc.LockedFor(engine.TaskHistory, func() {
 		until := svc.Now() + 1
 		if !end && svc.Config.HistoryFlushMS*state.Millisecond >= state.Minute {
 			until -= until % state.Minute
@@ -36,7 +36,7 @@ func (svc *Telemetry) SaveHistory(end bool) {
 		return
 	}
 	m := &segment.Message{Payload: traffic.EncodeHistory(points)}
-	svc.LockedFor(engine.JobHistory, func() {
+	svc.LockedFor(engine.TaskHistory, func() {
 		svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
 		svc.producer.PushInternal(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition, m)
 	})
@@ -68,7 +68,7 @@ func (svc *Telemetry) InitHistory() {
 		})
 	})
 	if err != nil {
-		svc.Report(engine.JobHistory, err)
+		svc.Report(engine.TaskHistory, err)
 		from = now
 	}
 	svc.traffic.CompleteFrom = from
@@ -76,7 +76,7 @@ func (svc *Telemetry) InitHistory() {
 
 // readHistory passes take the points written at or after from, in order. The caller must not hold
 // the lock.
-func (svc *Telemetry) readHistory(job engine.Job, from int64, take func(points []traffic.QueuePoint)) error {
+func (svc *Telemetry) readHistory(job engine.TaskKind, from int64, take func(points []traffic.QueuePoint)) error {
 	next, err := svc.historySince(job, from)
 	for err == nil {
 		var v *store.View
@@ -110,7 +110,7 @@ func (svc *Telemetry) readHistory(job engine.Job, from int64, take func(points [
 }
 
 // historySince is the offset of the first message written at or after a time.
-func (svc *Telemetry) historySince(job engine.Job, from int64) (off queend.Offset, err error) {
+func (svc *Telemetry) historySince(job engine.TaskKind, from int64) (off queend.Offset, err error) {
 	err = svc.store.NewLocalLookup().For(job).Plan(func(lookup *store.IDLookup) (ready bool) {
 		if p := svc.historyPartition(); p != nil {
 			off, ready = lookup.FirstAt(p, from)
@@ -130,8 +130,8 @@ func (svc *Telemetry) historyPartition() *state.Partition {
 // could not be read is readable again.
 func (svc *Telemetry) MaintainHistory() {
 	svc.SaveHistory(false)
-	if svc.Jobs.Failing(engine.JobHistory) {
+	if svc.Tasks.Failing(engine.TaskHistory) {
 		from := svc.Config.Now() + svc.ClockLead() - traffic.MinutesKept*state.Minute
-		svc.Report(engine.JobHistory, svc.readHistory(engine.JobHistory, from, func([]traffic.QueuePoint) {}))
+		svc.Report(engine.TaskHistory, svc.readHistory(engine.TaskHistory, from, func([]traffic.QueuePoint) {}))
 	}
 }

@@ -53,7 +53,7 @@ func (svc *Service) walk(
 		return nil
 	})
 	for i := 0; i < len(unsure) && err == nil; i++ {
-		err = svc.examine(engine.JobOf(ctx), g, unsure[i], nil, visit)
+		err = svc.examine(engine.TaskOf(ctx), g, unsure[i], nil, visit)
 	}
 	return len(unsure), err
 }
@@ -66,7 +66,7 @@ func skipFinished(*state.GroupSums) {}
 // disk turns out to be damaged, visit gets a standing that says so. It reads no object, so the position
 // and the age of an offloaded head are estimates (OS27).
 func (svc *Service) examine(
-	job engine.Job, g *state.Group, id queend.PartitionID, heads *headReader, visit func(s *standing, now int64),
+	job engine.TaskKind, g *state.Group, id queend.PartitionID, heads *headReader, visit func(s *standing, now int64),
 ) error {
 	lookup := svc.store.NewLocalLookup().For(job)
 	defer lookup.Release()

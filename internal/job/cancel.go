@@ -121,29 +121,29 @@ func checkOnce(t *timer.Job) error {
 	return conflict("the job is the next one of the recurring timer %.200q; cancel or fire that timer instead", t.Name)
 }
 
-// cancelMessages adds a note for each message of the verdicts, and takes it out of the line of its group.
+// cancelMessages adds an annotation for each message of the verdicts, and takes it out of the line of its group.
 func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
-	noted := map[state.NoteKey]bool{}
+	noted := map[state.AnnotationKey]bool{}
 	for i := range all {
 		v := &all[i]
 		if v.timer != nil || v.State.Final() {
 			continue
 		}
 		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
-		key := state.NoteKey{Kind: state.NoteCancel, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}
+		key := state.AnnotationKey{Kind: state.Cancellation, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}
 		if r.hasExpired(v.subject.At) { // that is final for every group that is not running it
 			key.Group = v.Group
 		}
-		note, exists := r.State.Note(key)
+		annotation, exists := r.State.JobAnnotation(key)
 		if !exists {
-			note = state.Note{NoteKey: key, Time: rec.Timestamp, TxnID: string(v.subject.ID)}
+			annotation = state.JobAnnotation{AnnotationKey: key, Time: rec.Timestamp, TxnID: string(v.subject.ID)}
 		}
 		if !exists && !noted[key] {
 			noted[key] = true
-			rec.Add(&state.NoteSet{Note: note})
+			rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 		}
 		if v.State == Waiting || v.State == Retrying {
-			r.takeOut(rec, v.group, p, &note)
+			r.takeOut(rec, v.group, p, &annotation)
 		}
 		r.svc.Watches.Changed(p, v.Group, off, off+1)
 	}
@@ -163,9 +163,9 @@ func (r *reader) hasExpired(at state.Address) bool {
 
 // takeOut makes a message done that no lease holds, so that it neither counts as backlog nor holds others back. Where
 // that would cost too much, it leaves the message to a claim.
-func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, note *state.Note) {
+func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, annotation *state.JobAnnotation) {
 	pos, _ := delivery.PositionOf(r.Lookup, g, p) // judge has loaded it
-	cur, off := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed}), note.At.Offset
+	cur, off := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed}), annotation.At.Offset
 	switch isOpen := off < pos.Untouched(); {
 	case !g.Popped:
 		return
@@ -185,10 +185,11 @@ func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, 
 	default:
 		return
 	}
-	outcome.For(r.svc.Engine, rec, g).Add(outcome.CancelledBy(note, p, new(pos.Standing(p, off))))
+	outcome.For(r.svc.Engine, rec, g).Add(outcome.CancelledBy(annotation, p, new(pos.Standing(p, off))))
 }
 
-// cancelTimers removes the timers of a job. For one group it leaves a note, which their firing moves to the message.
+// cancelTimers removes the timers of a job. For one group it leaves an annotation, which their firing moves to the
+// message.
 func (r *reader) cancelTimers(rec *state.Record, all []verdict, timers []timer.Job) {
 	for i := range timers {
 		t := &timers[i]
@@ -196,9 +197,11 @@ func (r *reader) cancelTimers(rec *state.Record, all []verdict, timers []timer.J
 			rec.Add(&state.TimerGone{Key: t.Key})
 			continue
 		}
-		note := state.Note{NoteKey: timerCancelKey(all[0].group, t), Time: rec.Timestamp, ID: t.Message.ID}
-		note.TxnID = string(t.JobID())
-		rec.Add(&state.NoteSet{Note: note})
+		annotation := state.JobAnnotation{
+			AnnotationKey: timerCancelKey(all[0].group, t), Time: rec.Timestamp, ID: t.Message.ID,
+		}
+		annotation.TxnID = string(t.JobID())
+		rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 		r.svc.Watches.TimerChanged(t.Key)
 	}
 	onlyScheduled := !slices.ContainsFunc(all, func(v verdict) bool { return v.timer == nil })

@@ -52,8 +52,8 @@ func (r *reader) countOutcomes(g *state.Group, counts map[State]int64) {
 	}
 	for _, owner := range [...]*state.Group{g, outcome.AllGroups(g.Queue)} {
 		for _, kind := range [...]outcome.Kind{outcome.Completed, outcome.Dropped, outcome.Expired, outcome.Cancelled} {
-			if shelf := outcome.Shelf(r.State, owner, kind); shelf != nil {
-				counts[endStates[kind]] += shelf.Retained()
+			if outcomePartition := outcome.Partition(r.State, owner, kind); outcomePartition != nil {
+				counts[endStates[kind]] += outcomePartition.Retained()
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func (r *reader) countLetters(g *state.Group, counts map[State]int64) error {
 	return nil
 }
 
-// maxCountedCancels bounds the notes of one partition that a count examines.
+// maxCountedCancels bounds the annotations of one partition that a count examines.
 const maxCountedCancels = 1024
 
 func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
@@ -88,9 +88,9 @@ func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
 		counts[Retrying] += tried - running
 		counts[Waiting] += pos.Lag(g, p) - tried
 		left := maxCountedCancels
-		for note := range r.State.Cancels(p, g, pos.Next, p.End) {
-			stage := stageOf(new(pos.Standing(p, note.At.Offset)), now)
-			if stage != Running && counts[stage] > 0 && pos.IsPending(g, p, note.At.Offset) {
+		for annotation := range r.State.Cancels(p, g, pos.Next, p.End) {
+			stage := stageOf(new(pos.Standing(p, annotation.At.Offset)), now)
+			if stage != Running && counts[stage] > 0 && pos.IsPending(g, p, annotation.At.Offset) {
 				counts[stage]--
 				counts[Cancelled]++
 			}

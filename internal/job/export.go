@@ -81,35 +81,37 @@ func (r *reader) reveal(x *Record) int {
 	return len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + len(x.Error)
 }
 
-// exportSome returns the next records of one shelf, and the place after them, which has source 1 at the end.
+// exportSome returns the next records of one outcome partition, and the place after them, which has source 1 at the
+// end.
 func (r *reader) exportSome(at place) (records []Record, next place) {
-	if r.queue == nil || r.State.ShelvesOf(r.queue) == nil {
+	if r.queue == nil || r.State.OutcomeQueueOf(r.queue) == nil {
 		return nil, place{source: 1}
 	}
-	ids := new(r.State.ShelvesOf(r.queue).WalkFrom(at.partition)).Next(1)
+	ids := new(r.State.OutcomeQueueOf(r.queue).WalkFrom(at.partition)).Next(1)
 	if len(ids) == 0 {
 		return nil, place{source: 1}
 	}
-	shelf := r.State.Partitions.Peek(ids[0])
-	_, name := state.SplitShelfName(shelf.Name)
+	outcomePartition := r.State.Partitions.Peek(ids[0])
+	_, name := state.SplitOutcomePartitionName(outcomePartition.Name)
 	owner := r.queue.Groups[name]
 	if name == "" {
 		owner = outcome.AllGroups(r.queue)
 	}
-	from := shelf.Start
-	if shelf.ID == at.partition {
+	from := outcomePartition.Start
+	if outcomePartition.ID == at.partition {
 		from = max(from, at.offset)
 	}
-	if owner == nil || from >= shelf.End || !outcome.HoldsJobs(shelf) {
-		return nil, place{partition: shelf.ID + 1}
+	if owner == nil || from >= outcomePartition.End || !outcome.HoldsJobs(outcomePartition) {
+		return nil, place{partition: outcomePartition.ID + 1}
 	}
-	end := min(from+judgedPerHold, shelf.End)
+	end := min(from+judgedPerHold, outcomePartition.End)
 	for off := from; off < end; off++ {
-		if entry := r.At(shelf, off); entry.Kind != 0 && entry.Group == owner.ID && r.isCurrent(owner, &entry) {
+		if entry := r.At(outcomePartition, off); entry.Kind != 0 && entry.Group == owner.ID &&
+			r.isCurrent(owner, &entry) {
 			records = append(records, r.recordOf(owner, &entry))
 		}
 	}
-	return records, place{partition: shelf.ID, offset: end}
+	return records, place{partition: outcomePartition.ID, offset: end}
 }
 
 // isCurrent reports whether a look-up could show an entry, and could not take the same from a dead letter.
@@ -150,30 +152,31 @@ func (r *reader) placeOf(job outcome.Job) Place {
 	return Place{Ref{job.Home, job.ID}, queend.NoOffset}
 }
 
-// timerPlace begins the places among the notes for timers. The key and the group follow in hexadecimal.
+// timerPlace begins the places among the annotations for timers. The key and the group follow in hexadecimal.
 const timerPlace = "timers."
 
 func (r *reader) exportTimerCancels(after string) (records []Record, next string, err error) {
 	key, group, _ := strings.Cut(strings.TrimPrefix(after, timerPlace), ".")
 	timerKey, badKey := hex.DecodeString(key)
 	name, badGroup := hex.DecodeString(group)
-	from := state.NoteKey{Kind: state.NoteTimerCancel, Timer: string(timerKey), Group: string(name)}
+	from := state.AnnotationKey{Kind: state.TimerCancellation, Timer: string(timerKey), Group: string(name)}
 	if badKey != nil || badGroup != nil || !from.Fits() {
 		return nil, "", badRequest("after is not the next of a page")
 	}
 	err = r.plan(func() error {
 		from.Queue = cmp.Or(r.queue, &state.Queue{}).ID
-		for note := range r.State.NotesFrom(from) {
-			if note.Queue != from.Queue {
+		for annotation := range r.State.AnnotationsFrom(from) {
+			if annotation.Queue != from.Queue {
 				break
 			}
 			if len(records) == judgedPerHold {
-				next = fmt.Sprintf("%s%x.%x", timerPlace, note.Timer, note.Group)
+				next = fmt.Sprintf("%s%x.%x", timerPlace, annotation.Timer, annotation.Group)
 				break
 			}
 			records = append(records, Record{
-				Kind: timerCancelled, Group: note.Group, Time: r.State.Clock.Wall(note.Time), Timer: note.Timer,
-				Place: Place{Ref{ID: []byte(note.TxnID)}, queend.NoOffset},
+				Kind: timerCancelled, Group: annotation.Group, Time: r.State.Clock.Wall(annotation.Time),
+				Timer: annotation.Timer,
+				Place: Place{Ref{ID: []byte(annotation.TxnID)}, queend.NoOffset},
 			})
 		}
 		return nil

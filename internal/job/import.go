@@ -61,8 +61,8 @@ const (
 
 func (x *Record) check(queue string) error {
 	cancelsTimer := x.Kind == timerCancelled
-	note := state.NoteKey{Timer: x.Timer, Group: x.Group}
-	namesTimer := x.Timer != "" && x.Group != "" && note.Fits()
+	annotation := state.AnnotationKey{Timer: x.Timer, Group: x.Group}
+	namesTimer := x.Timer != "" && x.Group != "" && annotation.Fits()
 	switch {
 	case x.kind() == 0 && !cancelsTimer:
 		return badRequest("%.64q is no outcome of a job", x.Kind)
@@ -108,11 +108,13 @@ func (r *reader) importOne(x Record, encrypts bool) (isNew bool, err error) {
 	return isNew, err
 }
 
-// importTimerCancel adds a note that precedes its timer, which may fire as soon as it is imported.
+// importTimerCancel adds an annotation that precedes its timer, which may fire as soon as it is imported.
 func (r *reader) importTimerCancel(rec *state.Record, x *Record) {
-	key := state.NoteKey{Kind: state.NoteTimerCancel, Queue: r.queue.ID, Timer: x.Timer, Group: x.Group}
-	if _, exists := r.State.Note(key); !exists {
-		rec.Add(&state.NoteSet{Note: state.Note{NoteKey: key, Time: rec.Timestamp, TxnID: string(x.ID)}})
+	key := state.AnnotationKey{Kind: state.TimerCancellation, Queue: r.queue.ID, Timer: x.Timer, Group: x.Group}
+	if _, exists := r.State.JobAnnotation(key); !exists {
+		rec.Add(&state.AnnotationSet{JobAnnotation: state.JobAnnotation{
+			AnnotationKey: key, Time: rec.Timestamp, TxnID: string(x.ID),
+		}})
 	}
 }
 

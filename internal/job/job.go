@@ -2,8 +2,8 @@
 // cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J9.
 //
 // No state is stored for this. That of an unfinished job follows from its timer, or from the cursor of its group and
-// the notes. That of a finished one follows from its outcome (package outcome), or from the certainty that it has none.
-// Every request and listing asks the same function, reader.judge.
+// the annotations. That of a finished one follows from its outcome (package outcome), or from the certainty that it has
+// none. Every request and listing asks the same function, reader.judge.
 //
 //	read.go, locate.go   a look-up: finding the message or the timer of an id
 //	judge.go             the state of one message for one group
@@ -12,7 +12,7 @@
 //	count.go             how many there are in each
 //	cancel.go, retry.go, progress.go
 //	export.go, import.go the outcomes in an export
-//	sweep.go             removing the notes and links that are no longer needed
+//	sweep.go             removing the annotations and links that are no longer needed
 package job
 
 import (

@@ -73,7 +73,7 @@ func (r *reader) judge(g *state.Group, s subject) verdict {
 func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobState) {
 	v.Attempts, v.Failures, v.StartedAt = int64(job.Deliveries), int64(job.Failures), job.Claimed
 	v.Error, v.Worker = job.Error.String(), job.Worker.String()
-	progress, _ := r.State.Note(v.progressKey())
+	progress, _ := r.State.JobAnnotation(v.progressKey())
 	running := job.Leased(r.Now)
 	if !running || progress.ID == job.Lease { // an attempt does not inherit progress
 		v.Progress = []byte(progress.Value)
@@ -119,8 +119,8 @@ func stageOf(job *state.JobState, now int64) State {
 	return Waiting
 }
 
-func (v *verdict) progressKey() state.NoteKey {
-	return state.NoteKey{Kind: state.NoteProgress, Queue: v.group.Queue.ID, At: v.subject.At, Group: v.group.Name}
+func (v *verdict) progressKey() state.AnnotationKey {
+	return state.AnnotationKey{Kind: state.Progress, Queue: v.group.Queue.ID, At: v.subject.At, Group: v.group.Name}
 }
 
 // endStates has the state for each kind of outcome that decides one. A link decides only where follow gives up.
@@ -152,7 +152,7 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	if letter != nil {
 		r.addLetter(v, letter)
 	}
-	if progress, found := r.State.Note(v.progressKey()); found {
+	if progress, found := r.State.JobAnnotation(v.progressKey()); found {
 		v.Progress = []byte(progress.Value)
 	} else {
 		v.Progress = r.Find(g, outcome.Progress, s.Job, s.pushed).Value
@@ -167,9 +167,9 @@ func (r *reader) derive(g *state.Group, p *state.Partition, s subject, reopened 
 		return Done
 	case p.Reservations().Next(g.Name, off) != off:
 		return Skipped
-	case !r.Vouches(g, s.pushed):
+	case !r.HasFullHistory(g, s.pushed):
 		return Done
-	case g.Created < s.pushed && s.pushed < g.SeedFor(p) && r.WasDoubted(g): // a seek may have anticipated the start
+	case g.Created < s.pushed && s.pushed < g.SeedFor(p) && r.HadGap(g): // a seek may have anticipated the start
 		return Done
 	case s.pushed < g.SeedFor(p) && !reopened, !r.isFor(g, p, off):
 		return Skipped
@@ -232,12 +232,12 @@ func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
 	if r.payloads {
 		v.Payload = timer.PayloadOf(&t.Message)
 	}
-	if cancel, found := r.State.Note(timerCancelKey(g, t)); found && timer.Cancels(&cancel, &t.Message) {
+	if cancel, found := r.State.JobAnnotation(timerCancelKey(g, t)); found && timer.Cancels(&cancel, &t.Message) {
 		v.State, v.NextAttemptAt, v.EndedAt = Cancelled, 0, cancel.Time
 	}
 	return v
 }
 
-func timerCancelKey(g *state.Group, t *timer.Job) state.NoteKey {
-	return state.NoteKey{Kind: state.NoteTimerCancel, Queue: g.Queue.ID, Timer: t.Name, Group: g.Name}
+func timerCancelKey(g *state.Group, t *timer.Job) state.AnnotationKey {
+	return state.AnnotationKey{Kind: state.TimerCancellation, Queue: g.Queue.ID, Timer: t.Name, Group: g.Name}
 }

@@ -64,10 +64,10 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		return false, badRequest("the lease holds %.200q in several partitions, so partition must name one", report.ID)
 	}
 	p, g, off := held[0].Partition, held[0].Group, held[0].offset
-	note := state.Note{TxnID: string(held[0].txn), ID: lease, NoteKey: state.NoteKey{
-		Kind: state.NoteProgress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
+	annotation := state.JobAnnotation{TxnID: string(held[0].txn), ID: lease, AnnotationKey: state.AnnotationKey{
+		Kind: state.Progress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
 	}}
-	if _, exists := r.State.Note(note.NoteKey); !exists {
+	if _, exists := r.State.JobAnnotation(annotation.AnnotationKey); !exists {
 		if err := r.svc.CheckReserve(r.scope.Queue); err != nil {
 			return false, err
 		}
@@ -77,8 +77,8 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		return false, conflict("%s", refusal)
 	}
 	rec := r.svc.Begin()
-	note.Time, note.Value = rec.Timestamp, string(stored)
-	rec.Add(&state.NoteSet{Note: note})
+	annotation.Time, annotation.Value = rec.Timestamp, string(stored)
+	rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 	r.svc.Commit(rec)
 	return r.State.IsCancelled(p, g, off), nil
 }

@@ -46,7 +46,7 @@ type filterQuestion struct {
 // newReader returns a reader that the caller must release.
 func (svc *Service) newReader(ctx context.Context, scope Scope) *reader {
 	r := &reader{svc: svc, ctx: ctx, scope: scope}
-	r.State, r.Lookup = svc.State, svc.store.NewLookupUntil(ctx).For(engine.JobOf(ctx))
+	r.State, r.Lookup = svc.State, svc.store.NewLookupUntil(ctx).For(engine.TaskOf(ctx))
 	r.Messages = svc.store.NewLoader(r.Lookup.Patience)
 	return r
 }
@@ -62,7 +62,7 @@ func (r *reader) release() {
 // that changes the state must check Ready first.
 func (r *reader) plan(step func() error) error {
 	var refused error
-	err := r.svc.PlanFor(engine.JobOf(r.ctx), func() bool {
+	err := r.svc.PlanFor(engine.TaskOf(r.ctx), func() bool {
 		r.Now, r.Ready = r.svc.Now(), true
 		r.queue = r.State.Queue(r.scope.Tenant, r.scope.Queue)
 		if r.queue != nil && r.queue.IsInternal() {

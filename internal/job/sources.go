@@ -24,28 +24,30 @@ var sourcesOf = map[State][]source{
 	Waiting:   {messages(nextInStage)},
 	Running:   {messages(nextInStage)},
 	Retrying:  {messages(nextInStage)},
-	Completed: {shelf{kind: outcome.Completed}, messages(previousPassed)},
-	Failed:    {letters{}, shelf{kind: outcome.Dropped}, messages(previousInRange)},
-	Expired:   {shelf{kind: outcome.Expired}, letters{}, messages(nextMortal), messages(previousMortal)},
-	Cancelled: {shelf{kind: outcome.Cancelled}, shelf{outcome.Cancelled, true}, messages(nextCancelled)},
-	Skipped:   {messages(previousPassed)},
-	Done:      {messages(previousPassed)},
+	Completed: {outcomePartition{kind: outcome.Completed}, messages(previousPassed)},
+	Failed:    {letters{}, outcomePartition{kind: outcome.Dropped}, messages(previousInRange)},
+	Expired:   {outcomePartition{kind: outcome.Expired}, letters{}, messages(nextMortal), messages(previousMortal)},
+	Cancelled: {
+		outcomePartition{kind: outcome.Cancelled}, outcomePartition{outcome.Cancelled, true}, messages(nextCancelled),
+	},
+	Skipped: {messages(previousPassed)},
+	Done:    {messages(previousPassed)},
 }
 
-// shelf is the source of the jobs with one kind of outcome.
-type shelf struct {
+// outcomePartition is the source of the jobs with one kind of outcome.
+type outcomePartition struct {
 	kind   outcome.Kind
-	forAll bool // the shelf of all groups
+	forAll bool // the outcome partition of all groups
 }
 
-func (s shelf) of(l *lister, g *state.Group) *state.Partition {
+func (s outcomePartition) of(l *lister, g *state.Group) *state.Partition {
 	if s.forAll {
 		g = outcome.AllGroups(g.Queue)
 	}
-	return outcome.Shelf(l.State, g, s.kind)
+	return outcome.Partition(l.State, g, s.kind)
 }
 
-func (s shelf) collect(l *lister, g *state.Group, n int) (some []state.Address, ended bool) {
+func (s outcomePartition) collect(l *lister, g *state.Group, n int) (some []state.Address, ended bool) {
 	p := s.of(l, g)
 	if p == nil {
 		return nil, true
@@ -65,7 +67,7 @@ func descendFrom(off, end queend.Offset) queend.Offset {
 	return min(off, end-1)
 }
 
-func (s shelf) judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool) {
+func (s outcomePartition) judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool) {
 	entry := l.At(s.of(l, g), at.Offset)
 	if entry.Kind == 0 {
 		return v, false
@@ -105,7 +107,8 @@ func (letters) judge(l *lister, g *state.Group, at state.Address) (v verdict, be
 		return v, false
 	}
 	v = l.judge(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
-	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed // or the shelf of expired jobs has it
+	// Or the outcome partition of expired jobs has it.
+	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed
 }
 
 // messages is a source that walks over the partitions. The function takes one step in one of them, from an offset that
@@ -153,8 +156,8 @@ func (messages) judge(l *lister, g *state.Group, at state.Address) (v verdict, b
 	}
 	v = l.judge(g, l.subjectAt(p, at.Offset))
 	isVoid := v.ending.Kind == outcome.Unknown || v.ending.Kind == outcome.Reopened
-	isOnShelf := v.ending.Kind != 0 && v.ending.End == 0 && !isVoid
-	return v, !isOnShelf
+	hasOutcome := v.ending.Kind != 0 && v.ending.End == 0 && !isVoid
+	return v, !hasOutcome
 }
 
 func nextInStage(l *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
@@ -182,11 +185,11 @@ func nextMortal(_ *lister, at cursor, off queend.Offset) (met, next queend.Offse
 }
 
 func nextCancelled(l *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
-	for note := range l.State.Cancels(at.partition, at.group, max(off, at.Next), at.partition.End) {
-		if at.IsPending(at.group, at.partition, note.At.Offset) {
-			return note.At.Offset, note.At.Offset + 1
+	for annotation := range l.State.Cancels(at.partition, at.group, max(off, at.Next), at.partition.End) {
+		if at.IsPending(at.group, at.partition, annotation.At.Offset) {
+			return annotation.At.Offset, annotation.At.Offset + 1
 		}
-		return queend.NoOffset, note.At.Offset + 1
+		return queend.NoOffset, annotation.At.Offset + 1
 	}
 	return queend.NoOffset, unbegun
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// sweepStep is how many notes one hold of the lock examines.
+	// sweepStep is how many annotations one hold of the lock examines.
 	sweepStep = 512
 	// linkPeriod is how often the links of replays are examined.
 	linkPeriod = state.Minute
@@ -23,53 +23,53 @@ const (
 // sweeper is the position of Sweep.
 type sweeper struct {
 	running sync.Mutex // guards the rest, and is taken before the state lock
-	next    [len(noteKinds)]state.NoteKey
+	next    [len(noteKinds)]state.AnnotationKey
 	linksAt int64
 }
 
-var noteKinds = [...]state.NoteKind{state.NoteProgress, state.NoteCancel, state.NoteTimerCancel}
+var noteKinds = [...]state.AnnotationKind{state.Progress, state.Cancellation, state.TimerCancellation}
 
-// Sweep examines some notes of each kind, and goes on while it finds many that are no longer needed. Now and then it
-// trims the links too.
+// Sweep examines some annotations of each kind, and goes on while it finds many that are no longer needed. Now and then
+// it trims the links too.
 func (svc *Service) Sweep() {
 	s := &svc.sweeper
 	s.running.Lock()
 	defer s.running.Unlock()
-	var shelves []*state.Queue
-	svc.LockedFor(engine.JobSweep, func() {
+	var outcomeQueue []*state.Queue
+	svc.LockedFor(engine.TaskSweep, func() {
 		if !svc.Plans() || svc.State.Held() {
 			return
 		}
 		for i, kind := range noteKinds {
 			s.next[i].Kind = kind
-			for svc.sweepNotes(&s.next[i]) && !svc.Stopping() {
+			for svc.sweepAnnotations(&s.next[i]) && !svc.Stopping() {
 				svc.Unlocked(func() {})
 			}
 		}
 		if svc.Now() >= s.linksAt {
-			s.linksAt, shelves = svc.Now()+linkPeriod, svc.allShelves()
+			s.linksAt, outcomeQueue = svc.Now()+linkPeriod, svc.outcomeQueues()
 		}
 	})
-	for _, hidden := range shelves {
+	for _, hidden := range outcomeQueue {
 		if err := svc.trimLinks(hidden); err != nil && !svc.Stopping() {
 			svc.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
 		}
 	}
 }
 
-// sweepNotes commits one step, moves next past it, and reports whether a further step is worthwhile.
-func (svc *Service) sweepNotes(next *state.NoteKey) (more bool) {
+// sweepAnnotations commits one step, moves next past it, and reports whether a further step is worthwhile.
+func (svc *Service) sweepAnnotations(next *state.AnnotationKey) (more bool) {
 	rec, examined, removed := svc.Begin(), 0, 0
 	from := *next
-	*next = state.NoteKey{Kind: from.Kind}
-	for note := range svc.State.NotesFrom(from) {
+	*next = state.AnnotationKey{Kind: from.Kind}
+	for annotation := range svc.State.AnnotationsFrom(from) {
 		if examined == sweepStep {
-			*next, more = note.NoteKey, removed >= sweepStep/8
+			*next, more = annotation.AnnotationKey, removed >= sweepStep/8
 			break
 		}
 		examined++
-		if !svc.needs(&note, rec.Timestamp) {
-			svc.retire(rec, &note)
+		if !svc.needs(&annotation, rec.Timestamp) {
+			svc.retire(rec, &annotation)
 			removed++
 		}
 	}
@@ -77,56 +77,56 @@ func (svc *Service) sweepNotes(next *state.NoteKey) (more bool) {
 	return more
 }
 
-// needs reports whether a note must stay in memory.
-func (svc *Service) needs(note *state.Note, now int64) bool {
-	q := svc.State.Queues[note.Queue]
+// needs reports whether an annotation must stay in memory.
+func (svc *Service) needs(annotation *state.JobAnnotation, now int64) bool {
+	q := svc.State.Queues[annotation.Queue]
 	if q == nil {
 		return false
 	}
-	if note.Kind == state.NoteTimerCancel {
-		_, pending := svc.State.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: note.Timer})
-		mayFollow := note.ID.IsZero() && now < note.Time+state.Day // an import brings the note first
+	if annotation.Kind == state.TimerCancellation {
+		_, pending := svc.State.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: annotation.Timer})
+		mayFollow := annotation.ID.IsZero() && now < annotation.Time+state.Day // an import brings the annotation first
 		return pending || mayFollow
 	}
-	p := svc.State.Partitions.Peek(note.At.Partition)
+	p := svc.State.Partitions.Peek(annotation.At.Partition)
 	if p == nil {
 		return false
 	}
 	isUnfinished := func(g *state.Group) bool {
 		pos, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
-		isHeld := new(pos.Standing(p, note.At.Offset)).Leased(now) && !pos.Cursor.IsDone(note.At.Offset)
-		return isHeld || pos.IsPending(g, p, note.At.Offset)
+		isHeld := new(pos.Standing(p, annotation.At.Offset)).Leased(now) && !pos.Cursor.IsDone(annotation.At.Offset)
+		return isHeld || pos.IsPending(g, p, annotation.At.Offset)
 	}
-	named := q.Groups[note.Group]
-	if note.Kind == state.NoteProgress {
+	named := q.Groups[annotation.Group]
+	if annotation.Kind == state.Progress {
 		return named != nil && isUnfinished(named)
 	}
 	groups := slices.Collect(q.AllGroups)
-	if note.Group != "" {
+	if annotation.Group != "" {
 		groups = slices.DeleteFunc(groups, func(g *state.Group) bool { return g != named })
 	}
 	// Another group may yet register, or a seek go back.
-	awaitsGroups := len(groups) == 0 || now < note.Time+q.Options.ResultRetention()
-	mayReturn := retains(p, note.At.Offset) && awaitsGroups
+	awaitsGroups := len(groups) == 0 || now < annotation.Time+q.Options.ResultRetention()
+	mayReturn := retains(p, annotation.At.Offset) && awaitsGroups
 	return mayReturn || slices.ContainsFunc(groups, isUnfinished)
 }
 
-// retire adds the removal of a note. The last progress of a job moves to the disk.
-func (svc *Service) retire(rec *state.Record, note *state.Note) {
-	rec.Add(&state.NoteGone{NoteKey: note.NoteKey})
-	p := svc.State.Partitions.Peek(note.At.Partition)
-	if note.Kind != state.NoteProgress || p == nil || p.Queue.Groups[note.Group] == nil {
+// retire adds the removal of an annotation. The last progress of a job moves to the disk.
+func (svc *Service) retire(rec *state.Record, annotation *state.JobAnnotation) {
+	rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
+	p := svc.State.Partitions.Peek(annotation.At.Partition)
+	if annotation.Kind != state.Progress || p == nil || p.Queue.Groups[annotation.Group] == nil {
 		return
 	}
-	job := outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))
-	entry := outcome.Entry{Kind: outcome.Progress, Job: job, Value: []byte(note.Value)}
-	outcome.For(svc.Engine, rec, p.Queue.Groups[note.Group]).Add(entry)
+	job := outcome.JobAt(p, annotation.At.Offset, []byte(annotation.TxnID))
+	entry := outcome.Entry{Kind: outcome.Progress, Job: job, Value: []byte(annotation.Value)}
+	outcome.For(svc.Engine, rec, p.Queue.Groups[annotation.Group]).Add(entry)
 }
 
-// allShelves returns the hidden queues with outcomes, in a fixed order.
-func (svc *Service) allShelves() (all []*state.Queue) {
+// outcomeQueues returns the hidden queues with outcomes, in a fixed order.
+func (svc *Service) outcomeQueues() (all []*state.Queue) {
 	for _, q := range svc.State.Queues {
-		if q.ShelvesOwner() != 0 {
+		if q.OutcomeOwner() != 0 {
 			all = append(all, q)
 		}
 	}
@@ -137,9 +137,9 @@ func (svc *Service) allShelves() (all []*state.Queue) {
 // trimLinks removes the old links of one queue, or all its outcomes if an older version has deleted it.
 func (svc *Service) trimLinks(hidden *state.Queue) error {
 	var scope Scope
-	var shelves []*state.Partition
-	svc.LockedFor(engine.JobSweep, func() {
-		owner := svc.State.Queues[hidden.ShelvesOwner()]
+	var outcomeQueue []*state.Partition
+	svc.LockedFor(engine.TaskSweep, func() {
+		owner := svc.State.Queues[hidden.OutcomeOwner()]
 		if owner == nil && svc.State.Queues[hidden.ID] != nil {
 			rec := svc.Begin()
 			rec.Add(&state.QueueGone{ID: hidden.ID})
@@ -147,15 +147,15 @@ func (svc *Service) trimLinks(hidden *state.Queue) error {
 		} else if owner != nil {
 			scope = Scope{Tenant: owner.Tenant, Queue: owner.Name}
 			all := svc.State.Partitions.PeekAll(slices.Collect(hidden.Walk().Rest()))
-			shelves = slices.DeleteFunc(all, func(p *state.Partition) bool { return !p.HoldsLinks() || p.Empty() })
+			outcomeQueue = slices.DeleteFunc(all, func(p *state.Partition) bool { return !p.HoldsLinks() || p.Empty() })
 		}
 	})
-	r := svc.newReader(engine.WithJob(svc.Background, engine.JobSweep), scope)
-	pacer := svc.store.NewPacer(engine.JobSweep, store.Share, nil)
-	for _, shelf := range shelves {
+	r := svc.newReader(engine.WithTask(svc.Background, engine.TaskSweep), scope)
+	pacer := svc.store.NewPacer(engine.TaskSweep, store.Share, nil)
+	for _, outcomePartition := range outcomeQueue {
 		for more := true; more; {
 			err := r.plan(func() error {
-				more = r.trimSome(shelf.ID)
+				more = r.trimSome(outcomePartition.ID)
 				return nil
 			})
 			r.release()
@@ -171,19 +171,19 @@ func (svc *Service) trimLinks(hidden *state.Queue) error {
 // linkStep is how many links one record removes.
 const linkStep = 64
 
-// trimSome removes the first links of a shelf that have outlived the retention, and appends those again whose jobs have
-// not. It reports whether there may be more.
+// trimSome removes the first links of an outcome partition that have outlived the retention, and appends those again
+// whose jobs have not. It reports whether there may be more.
 func (r *reader) trimSome(id queend.PartitionID) (more bool) {
-	shelf := r.State.Partitions.Get(id)
-	if shelf == nil || r.queue == nil || r.queue.ID != shelf.Queue.ShelvesOwner() {
+	outcomePartition := r.State.Partitions.Get(id)
+	if outcomePartition == nil || r.queue == nil || r.queue.ID != outcomePartition.Queue.OutcomeOwner() {
 		return false
 	}
-	old, ready := r.Lookup.FirstAt(shelf, (r.Now-r.queue.Options.ResultRetention())/linkPeriod*linkPeriod)
-	end := min(old, shelf.Start+linkStep)
-	if !r.Needs(ready) || end <= shelf.Start {
+	old, ready := r.Lookup.FirstAt(outcomePartition, (r.Now-r.queue.Options.ResultRetention())/linkPeriod*linkPeriod)
+	end := min(old, outcomePartition.Start+linkStep)
+	if !r.Needs(ready) || end <= outcomePartition.Start {
 		return false
 	}
-	_, name := state.SplitShelfName(shelf.Name)
+	_, name := state.SplitOutcomePartitionName(outcomePartition.Name)
 	owner, groups := r.queue.Groups[name], r.groups()
 	if name == "" {
 		owner = outcome.AllGroups(r.queue)
@@ -191,8 +191,9 @@ func (r *reader) trimSome(id queend.PartitionID) (more bool) {
 		groups = []*state.Group{owner}
 	}
 	var needed []outcome.Entry
-	for off := shelf.Start; off < end && owner != nil; off++ {
-		if link := r.At(shelf, off); link.Kind != 0 && link.Group == owner.ID && r.needsLink(owner, groups, &link) {
+	for off := outcomePartition.Start; off < end && owner != nil; off++ {
+		if link := r.At(outcomePartition, off); link.Kind != 0 && link.Group == owner.ID &&
+			r.needsLink(owner, groups, &link) {
 			needed = append(needed, link)
 		}
 	}

@@ -49,7 +49,7 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) (Outcom
 	return c.Finish(), svc.Await(ctx, lsn)
 }
 
-// Batch sums up the calls of one commit batch (see broker.Turn).
+// Batch sums up the calls of one commit batch (see broker.CommitBatch).
 type Batch struct {
 	Calls int
 	bytes int64 // counted against the write budget until the batch ends

@@ -125,7 +125,7 @@ const moveStep = 512
 // late but never early (CL15).
 func (svc *Locks) MovePermits(since, by int64) {
 	for from, more := (state.Key{Space: LockNamespace}), true; more; {
-		svc.LockedFor(engine.JobReplica, func() { from, more = svc.moveSome(from, since, by) })
+		svc.LockedFor(engine.TaskReplica, func() { from, more = svc.moveSome(from, since, by) })
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 func (svc *Service) Sweep() {
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); {
 		var removed int
-		svc.LockedFor(engine.JobSweep, func() {
+		svc.LockedFor(engine.TaskSweep, func() {
 			if more = svc.Plans() && svc.State.ExpiringRows > 0; more {
 				removed, more = svc.sweepStep()
 			}

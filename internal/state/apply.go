@@ -126,14 +126,14 @@ func (s *State) dropPartition(p *Partition) {
 
 // hasAttachments reports whether a partition has any of the rare state that is kept in maps outside it.
 func (s *State) hasAttachments(p *Partition) bool {
-	_, hasTerms := p.Queue.termEnds[p.ID]
-	return hasTerms || len(p.Reservations())+len(p.Queue.metadata[p.ID])+len(s.Clock.floorsOf(p.UUID)) > 0
+	_, hasOptions := p.Queue.optionEnds[p.ID]
+	return hasOptions || len(p.Reservations())+len(p.Queue.metadata[p.ID])+len(s.Clock.floorsOf(p.UUID)) > 0
 }
 
 func (s *State) dropAttachments(p *Partition) {
 	delete(p.Queue.reservations, p.ID)
 	delete(p.Queue.metadata, p.ID)
-	delete(p.Queue.termEnds, p.ID)
+	delete(p.Queue.optionEnds, p.ID)
 	s.Clock.dropFloors(p.UUID)
 }
 
@@ -215,8 +215,8 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 	if later {
 		s.indexLater(p, v.Count)
 	}
-	if v.hasTerms {
-		p.noteTerms(v)
+	if v.hasOptions {
+		p.noteOptions(v)
 	}
 	s.Clock.holdCreatedAt(p, timestamp)
 	p.LastPush = timestamp
@@ -266,7 +266,7 @@ func (v *LogStart) apply(s *State, _ int64) {
 	from, local := p.Start, p.LocalStart()
 	p.Start = min(v.Start, p.End)
 	p.trimReservations()
-	p.trimTermEnds()
+	p.trimOptionEnds()
 	s.dropCold(p, p.Start)
 	s.Catalog.Trim(p.Runs(), local, p.LocalStart())
 	s.Observer.Trimmed(p, from)

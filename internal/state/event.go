@@ -57,7 +57,7 @@ const (
 	kindFlowSet
 	kindFlowGone
 	kindFlowKeySet
-	kindTermEndsSet
+	kindOptionEndsSet
 	kindQueueAnnotated
 	kindObjectSet
 	kindObjectRuns
@@ -66,8 +66,8 @@ const (
 	kindColdRunsSet
 	kindGroupFiltered
 	kindJobsSet
-	kindNoteSet
-	kindNoteGone
+	kindAnnotationSet
+	kindAnnotationGone
 	kindFirstOffsetSet
 )
 
@@ -116,7 +116,7 @@ var eventKinds = [...]struct {
 	kindFlowSet:        {"flowSet", func() Event { return new(FlowSet) }},
 	kindFlowGone:       {"flowGone", func() Event { return new(FlowGone) }},
 	kindFlowKeySet:     {"flowKeySet", func() Event { return new(FlowKeySet) }},
-	kindTermEndsSet:    {"termEndsSet", func() Event { return new(TermEndsSet) }},
+	kindOptionEndsSet:  {"termEndsSet", func() Event { return new(OptionEndsSet) }},
 	kindQueueAnnotated: {"queueAnnotated", func() Event { return new(QueueAnnotated) }},
 	kindObjectSet:      {"objectSet", func() Event { return new(ObjectSet) }},
 	kindObjectRuns:     {"objectRuns", func() Event { return new(ObjectRuns) }},
@@ -125,8 +125,8 @@ var eventKinds = [...]struct {
 	kindColdRunsSet:    {"coldRunsSet", func() Event { return new(ColdRunsSet) }},
 	kindGroupFiltered:  {"groupFiltered", func() Event { return new(GroupFiltered) }},
 	kindJobsSet:        {"jobsSet", func() Event { return new(JobsSet) }},
-	kindNoteSet:        {"noteSet", func() Event { return new(NoteSet) }},
-	kindNoteGone:       {"noteGone", func() Event { return new(NoteGone) }},
+	kindAnnotationSet:  {"noteSet", func() Event { return new(AnnotationSet) }},
+	kindAnnotationGone: {"noteGone", func() Event { return new(AnnotationGone) }},
 	kindFirstOffsetSet: {"firstOffsetSet", func() Event { return new(FirstOffsetSet) }},
 }
 
@@ -323,11 +323,11 @@ func (v *LabelSet) decode(d *codec.Decoder) {
 // Pushed appends messages to a partition. They all get the record's timestamp. Raw holds Count
 // messages as codec.AppendMessage encodes them.
 type Pushed struct {
-	Partition queend.PartitionID
-	First     queend.Offset
-	Count     int
-	Raw       []byte
-	hasTerms  bool // one of the messages has; set by decode
+	Partition  queend.PartitionID
+	First      queend.Offset
+	Count      int
+	Raw        []byte
+	hasOptions bool // one of the messages has; set by decode
 }
 
 // AppendPushed encodes a Pushed event without its n messages, which the caller must append.
@@ -347,12 +347,12 @@ func (v *Pushed) decode(d *codec.Decoder) {
 	v.Partition = queend.PartitionID(d.Uint())
 	v.First = d.Offset()
 	v.Count = d.Count(18)
-	before, hasTerms := d.Buf, false
+	before, hasOptions := d.Buf, false
 	for i := 0; i < v.Count && d.Err == nil; i++ {
-		hasTerms = hasTerms || codec.NextHasTerms(d)
+		hasOptions = hasOptions || codec.NextHasOptions(d)
 		codec.SkipMessage(d)
 	}
-	v.Raw, v.hasTerms = d.Since(before), hasTerms
+	v.Raw, v.hasOptions = d.Since(before), hasOptions
 }
 
 // LogStart raises the first retained offset of a partition.

@@ -113,7 +113,7 @@ func format5Events() []Event {
 		&FlowSet{FlowRef{1, "g"}, FlowPolicy{"/", 70, FlowRate{71, 72, 73}, KeyLimits{74, FlowRate{75, 76, 77}, 78}}},
 		&FlowGone{FlowRef{1, "g"}},
 		&FlowKeySet{FlowRef{1, "g"}, "k", FlowKey{KeyLimits{Lifted, FlowRate{79, 80, 81}, 82}, 83}},
-		&TermEndsSet{84, TermEnds{85, &[MaxPriority]queend.Offset{86, 8: 87}}},
+		&OptionEndsSet{84, OptionEnds{85, &[MaxPriority]queend.Offset{86, 8: 87}}},
 		&QueueSet{ID: 1, Options: Options{AckIndividually: true}},
 		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
 			Marks:  &Marks{[]DoneRange{{88, 89}, {91, 91}}, []Received{{87, 92, 93, 0}, {90, 1, 94, 95}}},
@@ -150,8 +150,10 @@ func format6Events() []Event {
 		&QueueSet{ID: 1, Options: Options{PartitionIdleSeconds: 134}},
 		&Counted{Totals{PushRequests: 1, PushMessages: 135}, true},
 		&Counted{Totals{DeadLetters: 1}, true},
-		&NoteSet{Note{NoteKey{NoteProgress, 1, Address{2, 136}, "", "g"}, 137, "t", queend.ID{138}, "40"}},
-		&NoteGone{NoteKey{NoteTimerCancel, 1, Address{}, "k", "g"}},
+		&AnnotationSet{JobAnnotation{
+			AnnotationKey{Progress, 1, Address{2, 136}, "", "g"}, 137, "t", queend.ID{138}, "40",
+		}},
+		&AnnotationGone{AnnotationKey{TimerCancellation, 1, Address{}, "k", "g"}},
 	}
 }
 

@@ -99,7 +99,7 @@ func (c orderChanges) attach(p *Partition) {
 	pushFlushed(c.state, p.ID)
 	applyEvents(c.state, []Event{
 		&Reserved{p.ID, Reservation{First: at, Last: at, Group: "g"}},
-		&TermEndsSet{p.ID, TermEnds{Expiring: at + 1}},
+		&OptionEndsSet{p.ID, OptionEnds{Expiring: at + 1}},
 		&FloorSet{p.ID, Floor{c.state.LastTimestamp, c.state.LastTimestamp + 9}},
 	}[c.IntN(3)])
 }

@@ -77,8 +77,8 @@ func (p *Partition) Label() string {
 		return "traces"
 	case q.Name == SpoolQueue:
 		return "spool of " + p.Name + " pushes"
-	case q.ShelvesOwner() != 0:
-		return fmt.Sprintf("outcomes of the jobs of queue number %d, %q", q.ShelvesOwner(), p.Name)
+	case q.OutcomeOwner() != 0:
+		return fmt.Sprintf("outcomes of the jobs of queue number %d, %q", q.OutcomeOwner(), p.Name)
 	case q.Name == HistoryQueue && p.Name == HistoryPartition:
 		return "traffic history"
 	case q.Name == HistoryQueue: // the audit trails share the name of that queue

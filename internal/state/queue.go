@@ -38,7 +38,7 @@ type Queue struct {
 	DeadLetters         DeadLetterList
 	reservations        map[queend.PartitionID]Reservations              // see Partition.Reservations
 	metadata            map[queend.PartitionID]map[queend.GroupID]string // see Partition.Metadata
-	termEnds            map[queend.PartitionID]TermEnds                  // of the partitions that have messages with terms
+	optionEnds          map[queend.PartitionID]OptionEnds                // of the partitions that have messages with options
 	epoch               uint32                                           // see dirtyTracker
 	Local               any                                              // the traffic counters; not logged
 }

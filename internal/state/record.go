@@ -24,7 +24,7 @@ type Record struct {
 	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
-	ShelfSlots                 map[queend.QueueID]*ShelfSlots
+	OutcomeSlots               map[queend.QueueID]*OutcomeSlots
 	Drains                     bool // it completes a leased message while the memory is full (A20)
 
 	needsCounted bool                 // see movesGroup

@@ -11,9 +11,9 @@ import (
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, flows, groups, labels, files, objects, rows, timers and notes are encoded as the event that would create
-// them, and tombstones as the event that would remove the entity. The others have these kinds, which are
-// part of the data format.
+// Queues, flows, groups, labels, files, objects, rows, timers and annotations are encoded as the event that would
+// create them, and tombstones as the event that would remove the entity. The others have these kinds, which are part of
+// the data format.
 const (
 	KindPartitionSnapshot byte = 128 + iota
 	KindDeadLetterSnapshot
@@ -59,7 +59,7 @@ func (l *DeadLetter) snapshot(e *codec.Encoder) {
 	})
 }
 
-// snapshotPartition encodes a partition with its runs, its reservations, its floors, the ends of its terms,
+// snapshotPartition encodes a partition with its runs, its reservations, its floors, the ends of its options,
 // and the cursors and metadata of the groups that existed at the cut. It leaves out the tail, because a
 // checkpoint is complete only after the tails are flushed.
 func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
@@ -95,8 +95,8 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 	for _, floor := range s.Clock.floorsOf(p.UUID) {
 		e.Entry((&FloorSet{p.ID, floor}).encode)
 	}
-	if ends, found := p.Queue.termEnds[p.ID]; found {
-		e.Entry((&TermEndsSet{p.ID, ends}).encode)
+	if ends, found := p.Queue.optionEnds[p.ID]; found {
+		e.Entry((&OptionEndsSet{p.ID, ends}).encode)
 	}
 	if len(p.Queue.metadata[p.ID]) == 0 {
 		return

@@ -16,7 +16,7 @@ func (s *State) BeginSnapshot() (entries []byte) {
 	s.tracker.cut()
 	s.Rows.cut()
 	s.Timers.cut()
-	s.Notes.cut()
+	s.JobAnnotations.cut()
 	var e codec.Encoder
 	s.snapshotGlobals(&e)
 	return e.Buf
@@ -38,8 +38,8 @@ func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (r
 	}
 	s.Rows.walk(w, full, func(r Row) Event { return &RowSet{r} }, func(k Key) Event { return &RowGone{k} })
 	s.Timers.walk(w, full, func(t Timer) Event { return &TimerSet{t} }, func(k Key) Event { return &TimerGone{k} })
-	s.Notes.walk(w, full, func(n Note) Event { return &NoteSet{n} }, func(k Key) Event {
-		return &NoteGone{noteKeyOf(k)}
+	s.JobAnnotations.walk(w, full, func(n JobAnnotation) Event { return &AnnotationSet{n} }, func(k Key) Event {
+		return &AnnotationGone{annotationKeyOf(k)}
 	})
 	for len(s.tracker.flowKeys)+len(s.tracker.jobs) > 0 { // any pause may add some
 		w.flowKeys()
@@ -54,7 +54,7 @@ func (s *State) EndSnapshot(saved bool) {
 	s.tracker.finish(saved)
 	s.Rows.finish(saved)
 	s.Timers.finish(saved)
-	s.Notes.finish(saved)
+	s.JobAnnotations.finish(saved)
 }
 
 // walk saves the entities that no event has touched since the snapshot began.

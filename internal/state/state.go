@@ -37,7 +37,7 @@ type State struct {
 	DeadLetters    map[queend.ID]*DeadLetter
 	Rows           Table[Row]
 	Timers         Table[Timer]
-	Notes          Table[Note]
+	JobAnnotations Table[JobAnnotation]
 	Objects        ObjectTable
 	Switches       Switches
 	Clock          Clock
@@ -65,7 +65,7 @@ type State struct {
 	CursorsAdded    int64                        // since the start, for the memory gate
 	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
-	cancels         map[queend.PartitionID]int   // how many notes of NoteCancel each partition has
+	cancels         map[queend.PartitionID]int   // how many annotations of Cancellation each partition has
 	delayed, named  firingOrder                  // the timers in firing order, without and with Timer.Named
 	seed            maphash.Seed                 // the hash seed of publicIDs and Queue.ByName; it affects no result
 	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
@@ -86,24 +86,24 @@ type State struct {
 func New() *State {
 	queues := map[queend.QueueID]*Queue{}
 	return &State{
-		Queues:       queues,
-		Partitions:   PartitionTable{pages: map[queend.PartitionID]*partitionPage{}, queues: queues},
-		Names:        map[QueueKey]*Queue{},
-		Groups:       map[queend.GroupID]*Group{},
-		Labels:       map[LabelKey]*Label{},
-		DeadLetters:  map[queend.ID]*DeadLetter{},
-		Objects:      ObjectTable{byNumber: newSortedMap[queend.FileID, *Object]()},
-		Rows:         newTable(unpackRow),
-		Timers:       newTable(unpackTimer),
-		Notes:        newTable(unpackNote),
-		cancels:      map[queend.PartitionID]int{},
-		TimerBodies:  map[queend.PartitionID]int64{},
-		delayed:      newFiringOrder(),
-		named:        newFiringOrder(),
-		seed:         maphash.MakeSeed(),
-		tracker:      dirtyTracker{epoch: firstEpoch},
-		Observer:     noObserver{},
-		FileObserver: noObserver{},
+		Queues:         queues,
+		Partitions:     PartitionTable{pages: map[queend.PartitionID]*partitionPage{}, queues: queues},
+		Names:          map[QueueKey]*Queue{},
+		Groups:         map[queend.GroupID]*Group{},
+		Labels:         map[LabelKey]*Label{},
+		DeadLetters:    map[queend.ID]*DeadLetter{},
+		Objects:        ObjectTable{byNumber: newSortedMap[queend.FileID, *Object]()},
+		Rows:           newTable(unpackRow),
+		Timers:         newTable(unpackTimer),
+		JobAnnotations: newTable(unpackAnnotation),
+		cancels:        map[queend.PartitionID]int{},
+		TimerBodies:    map[queend.PartitionID]int64{},
+		delayed:        newFiringOrder(),
+		named:          newFiringOrder(),
+		seed:           maphash.MakeSeed(),
+		tracker:        dirtyTracker{epoch: firstEpoch},
+		Observer:       noObserver{},
+		FileObserver:   noObserver{},
 	}
 }
 

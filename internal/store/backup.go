@@ -61,7 +61,7 @@ func (s *Store) Backup(ctx context.Context, to BackupSink, localOnly bool) error
 		return errBackupBusy
 	}
 	defer s.backingUp.Unlock()
-	l := s.newBackup(engine.JobOf(ctx), backupDir)
+	l := s.newBackup(engine.TaskOf(ctx), backupDir)
 	l.isFile, l.localOnly = true, localOnly
 	return l.run(ctx, to)
 }
@@ -69,19 +69,19 @@ func (s *Store) Backup(ctx context.Context, to BackupSink, localOnly bool) error
 // Snapshot is Backup for another member of the cluster. That shares the objects. It runs beside other
 // snapshots and a backup, so that a slow receiver holds up nobody else.
 func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
-	return s.newBackup(engine.JobOf(ctx), backupDir).run(ctx, to)
+	return s.newBackup(engine.TaskOf(ctx), backupDir).run(ctx, to)
 }
 
 // Base is Snapshot for the continuous backup. It ends early if the disk is nearly full while it keeps a segment file
 // from being deleted (OS13). It rests between reads of segment files, less while it is urgent. Only one may run at a
 // time.
 func (s *Store) Base(ctx context.Context, to BackupSink, urgent func() bool) error {
-	l := s.newBackup(engine.JobOf(ctx), baseDir)
+	l := s.newBackup(engine.TaskOf(ctx), baseDir)
 	l.isBase, l.urgent = true, urgent
 	return l.run(ctx, to)
 }
 
-func (s *Store) newBackup(job engine.Job, logDir string) *liveBackup {
+func (s *Store) newBackup(job engine.TaskKind, logDir string) *liveBackup {
 	if s.Replica != nil { // several may run, also one of a retired broker
 		logDir = filepath.Join(backupDir, s.NewID(job).String())
 	}
@@ -118,7 +118,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	defer s.checkpointing.Unlock()
 	s.backups.Store(l, nil)
 	whole := l.isBase || l.isFile // an older checkpoint may have been damaged since it was read back
-	if err := s.checkpoint(engine.JobOf(ctx), whole, true); err != nil {
+	if err := s.checkpoint(engine.TaskOf(ctx), whole, true); err != nil {
 		return err
 	}
 	chains := s.checkpoints.chains
@@ -131,7 +131,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 		l.chain = append(l.chain, f)
 	}
 	var lsn, local queend.LSN
-	s.LockedFor(engine.JobOf(ctx), func() {
+	s.LockedFor(engine.TaskOf(ctx), func() {
 		lsn, local = s.Log.Last(), s.LastLocal()
 		l.moment = MomentOf(lsn, s.State)
 		for _, id := range s.State.Catalog.IDs() {

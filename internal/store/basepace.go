@@ -18,7 +18,7 @@ const baseRestsFor = state.Hour
 func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
 	late := s.After(baseRestsFor)
 	hurry := func() bool { return urgent() || s.DiskIsTight() || late() }
-	return restingSink{to, s.NewPacer(engine.JobBackupBase, Share, hurry)}
+	return restingSink{to, s.NewPacer(engine.TaskBackupBase, Share, hurry)}
 }
 
 type restingSink struct {

@@ -23,12 +23,12 @@ type checkpoints struct {
 	cutBytes       uint64   // how many bytes the log had written at the last checkpoint
 	cutAt          int64    // when the last checkpoint began
 	seenLSN        queend.LSN
-	seenAt         int64      // since when the log has been idle at seenLSN
-	covered        queend.LSN // recovery needs no record through it
-	unshippedBytes int64      // of the log that is kept only for the bucket
-	spans          int64      // of open jobs in the last checkpoint
-	writer         engine.Job // who is writing a checkpoint; backups and snapshots do that too
-	ended          bool       // no further checkpoint may begin; see EndJobs
+	seenAt         int64           // since when the log has been idle at seenLSN
+	covered        queend.LSN      // recovery needs no record through it
+	unshippedBytes int64           // of the log that is kept only for the bucket
+	spans          int64           // of open jobs in the last checkpoint
+	writer         engine.TaskKind // who is writing a checkpoint; backups and snapshots do that too
+	ended          bool            // no further checkpoint may begin; see EndJobs
 }
 
 // checkpointsMade holds the metrics of checkpoints.
@@ -57,8 +57,8 @@ func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	if last != c.seenLSN {
 		c.seenLSN, c.seenAt = last, now
 	}
-	if s.Jobs.Failing(engine.JobCheckpoint) {
-		return !s.Pausing(engine.JobCheckpoint), false
+	if s.Tasks.Failing(engine.TaskCheckpoint) {
+		return !s.Pausing(engine.TaskCheckpoint), false
 	}
 	if last == 0 {
 		return false, false
@@ -94,17 +94,17 @@ func (s *Store) logEmpty(last queend.LSN) bool {
 func (s *Store) CheckpointIfDue() error {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
-	if s.Jobs.Failing(engine.JobCleanup) {
-		s.Report(engine.JobCleanup, s.dropChains())
+	if s.Tasks.Failing(engine.TaskCleanup) {
+		s.Report(engine.TaskCleanup, s.dropChains())
 	} else if s.wal != nil && s.Config.Objects.Store != nil {
-		s.Report(engine.JobCleanup, s.dropLog())
+		s.Report(engine.TaskCleanup, s.dropLog())
 	}
 	for range 4 {
 		due, idle := s.checkpointDue(s.Config.Now())
 		if !due {
 			return nil
 		}
-		if err := s.checkpoint(engine.JobCheckpoint, idle, idle); err != nil {
+		if err := s.checkpoint(engine.TaskCheckpoint, idle, idle); err != nil {
 			return err
 		}
 		if !idle {
@@ -171,10 +171,10 @@ func (s *Store) logTooLong() bool {
 
 // checkpoint writes one checkpoint, and deletes the older ones and the log that it replaces. With
 // flushFirst it flushes first, so that no record follows it. The caller holds s.checkpointing.
-func (s *Store) checkpoint(job engine.Job, base, flushFirst bool) error {
+func (s *Store) checkpoint(job engine.TaskKind, base, flushFirst bool) error {
 	s.checkpoints.writer = job
 	info, err := s.nextCheckpoint(base, flushFirst)
-	s.Report(engine.JobCheckpoint, err)
+	s.Report(engine.TaskCheckpoint, err)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (s *Store) checkpoint(job engine.Job, base, flushFirst bool) error {
 	s.addToChain(info)
 	if info.IsBase() {
 		err = s.dropChains()
-		s.Report(engine.JobCleanup, err)
+		s.Report(engine.TaskCleanup, err)
 	}
 	return err
 }

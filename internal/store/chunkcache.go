@@ -71,7 +71,7 @@ func (s *Store) TrimCache() {
 		c.slots, c.hand = c.slots[:n-1], 0
 	}
 	if len(c.slots) < had && !c.closed {
-		c.Report(engine.JobObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
+		c.Report(engine.TaskObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *chunkCache) read(key chunkKey, b []byte, at int64) bool {
 	slot.used.Store(true)
 	_, err := c.file.ReadAt(b, slot.at+at)
 	if err != nil {
-		c.Report(engine.JobObjectCache, err)
+		c.Report(engine.TaskObjectCache, err)
 	}
 	return err == nil
 }
@@ -114,7 +114,7 @@ func (c *chunkCache) put(key chunkKey, data []byte) {
 	if c.closed {
 		return
 	}
-	c.Report(engine.JobObjectCache, err)
+	c.Report(engine.TaskObjectCache, err)
 	if slot == nil {
 		return
 	}

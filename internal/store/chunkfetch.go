@@ -138,7 +138,7 @@ func (f *fetcher) begin(o *state.ObjectInfo, index int64, speculative bool) *fet
 	f.pending[key] = begun
 	f.mu.Unlock()
 	run := func() {
-		ctx := engine.WithJob(f.Background, engine.JobObjectRead)
+		ctx := engine.WithTask(f.Background, engine.TaskObjectRead)
 		begun.data, begun.err = f.get(ctx, o, index*chunkBytes, chunkBytes)
 		if begun.err == nil {
 			f.cache.put(key, begun.data)
@@ -151,7 +151,7 @@ func (f *fetcher) begin(o *state.ObjectInfo, index int64, speculative bool) *fet
 	if f.inline {
 		run()
 	} else {
-		go f.Meters.Run(engine.JobObjectRead, run)
+		go f.Meters.Run(engine.TaskObjectRead, run)
 	}
 	return begun
 }
@@ -196,7 +196,7 @@ func (f *fetcher) note(err error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	if f.health.Swap(health) != health {
-		f.Report(engine.JobObjectRead, err)
+		f.Report(engine.TaskObjectRead, err)
 	}
 }
 

@@ -135,11 +135,11 @@ func TestOS24_ACacheThatFailsIsReportedAndPassedBy(t *testing.T) {
 		assert.NilError(r, os.WriteFile(r.cache.dir, nil, 0o600))
 		_, err := r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
-		assert.Assert(r, r.Jobs.Failing(engine.JobObjectCache))
+		assert.Assert(r, r.Tasks.Failing(engine.TaskObjectCache))
 		assert.NilError(r, os.Remove(r.cache.dir))
 		_, err = r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
-		assert.Assert(r, !r.Jobs.Failing(engine.JobObjectCache))
+		assert.Assert(r, !r.Tasks.Failing(engine.TaskObjectCache))
 	})
 }
 
@@ -164,13 +164,13 @@ func TestOS25_WaitsGetShorterWhileTheBucketHangs(t *testing.T) {
 			assert.Assert(r, errors.Is(err, ErrUnavailable) && !IsDamage(err), "read %d: %v", i, err)
 			assert.Equal(r, errors.Is(err, ErrNotFetched), c.patience.Hurried, "read %d", i)
 			assert.Equal(r, took, c.took, "read %d", i)
-			assert.Equal(r, r.Jobs.Failing(engine.JobObjectRead), c.down, "read %d", i)
+			assert.Equal(r, r.Tasks.Failing(engine.TaskObjectRead), c.down, "read %d", i)
 		}
 		time.Sleep(20 * time.Second)
 		_, err := r.read(Patience{Hurried: true}, 100, 10)
 		assert.NilError(r, err, "the chunk has arrived although nobody waited for it")
 		assert.Equal(r, r.calls.Load(), int64(1))
-		assert.Assert(r, !r.Jobs.Failing(engine.JobObjectRead))
+		assert.Assert(r, !r.Tasks.Failing(engine.TaskObjectRead))
 	})
 }
 
@@ -200,7 +200,7 @@ func TestOS25_AFailureThatIsReportedLateEndsWithTheNextSuccess(t *testing.T) {
 	close(failure.resume)
 	reads.Wait()
 	f.note(nil)
-	assert.Assert(t, !e.Jobs.Failing(engine.JobObjectRead))
+	assert.Assert(t, !e.Tasks.Failing(engine.TaskObjectRead))
 }
 
 func TestOS24_AHeaderIsFetchedOnce(t *testing.T) {

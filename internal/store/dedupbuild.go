@@ -58,13 +58,13 @@ func (s *Store) IndexIfDue() error {
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
 	if err := s.indexFiles.clear(); err != nil {
-		s.Report(engine.JobDedupIndex, err)
+		s.Report(engine.TaskDedupIndex, err)
 		return err
 	}
 	var due []queend.QueueID
-	resting := func() bool { return s.failedIndex != nil || s.Pausing(engine.JobDedupIndex) }
+	resting := func() bool { return s.failedIndex != nil || s.Pausing(engine.TaskDedupIndex) }
 	s.closeIndex(&s.failedIndex)
-	s.LockedFor(engine.JobDedupIndex, func() {
+	s.LockedFor(engine.TaskDedupIndex, func() {
 		s.reviseIndexedQueues()
 		if !resting() && !s.DiskIsFull() {
 			due = s.indexDemand.due(s.IndexAfter)
@@ -73,9 +73,9 @@ func (s *Store) IndexIfDue() error {
 	})
 	err := cmp.Or(s.indexQueues(due), s.CompactIndex())
 	failed := err != nil
-	s.LockedFor(engine.JobDedupIndex, func() { failed = failed || resting() })
+	s.LockedFor(engine.TaskDedupIndex, func() { failed = failed || resting() })
 	if !failed {
-		s.Report(engine.JobDedupIndex, nil)
+		s.Report(engine.TaskDedupIndex, nil)
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func (s *Store) CompactIndex() error {
 	for {
 		var x *dedupIndex
 		var now int64
-		s.LockedFor(engine.JobDedupIndex, func() {
+		s.LockedFor(engine.TaskDedupIndex, func() {
 			if x, now = s.index, s.Now(); x != nil {
 				x.horizon = max(x.horizon, now)
 			}
@@ -120,13 +120,13 @@ func (s *Store) CompactIndex() error {
 		if x == nil {
 			return nil
 		}
-		pacer := s.NewPacer(engine.JobDedupIndex, Share, x.Behind)
+		pacer := s.NewPacer(engine.TaskDedupIndex, Share, x.Behind)
 		step := func() error {
 			pacer.Rest(0)
 			return s.errStopping()
 		}
 		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
-			s.failIndex(engine.JobDedupIndex, x, err)
+			s.failIndex(engine.TaskDedupIndex, x, err)
 			return err
 		}
 	}
@@ -148,7 +148,7 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	began := s.Config.Now()
 	b := indexBuilder{store: s, queues: map[*state.Queue]*indexedQueue{}}
 	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
-	s.LockedFor(engine.JobDedupIndex, func() { b.begin(ids) })
+	s.LockedFor(engine.TaskDedupIndex, func() { b.begin(ids) })
 	s.flushing.Unlock()
 	var read []*indexedQueue
 	for q, entry := range b.queues {
@@ -161,10 +161,10 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	b.addBatch()
 	b.awaitBatch()
 	if b.err != nil {
-		s.failIndex(engine.JobDedupIndex, b.index, b.err)
+		s.failIndex(engine.TaskDedupIndex, b.index, b.err)
 		return b.err
 	}
-	s.LockedFor(engine.JobDedupIndex, func() {
+	s.LockedFor(engine.TaskDedupIndex, func() {
 		for _, entry := range read {
 			entry.complete, entry.used = true, s.Now()
 		}
@@ -173,7 +173,7 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-began)/1e6)
 	}
 	if unread != nil {
-		s.Report(engine.JobDedupIndex, unread)
+		s.Report(engine.TaskDedupIndex, unread)
 	}
 	return unread
 }
@@ -242,7 +242,7 @@ func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error)
 	s := b.store
 	var runs []runRead
 	for walk, more := q.Walk(), true; more && err == nil && b.err == nil; runs = runs[:0] {
-		s.LockedFor(engine.JobDedupIndex, func() {
+		s.LockedFor(engine.TaskDedupIndex, func() {
 			for p := range s.State.Partitions.Views(slices.Values(walk.Next(snapshotStep))) {
 				if len(runs) >= snapshotStep {
 					walk.From = p.ID

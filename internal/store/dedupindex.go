@@ -89,7 +89,7 @@ func (s *Store) indexFlushed(b *dedup.Batch) {
 
 // failIndex stops using an index if err is not nil. It leaves deleting the files to IndexIfDue,
 // because that takes long. The caller must not hold the lock.
-func (s *Store) failIndex(job engine.Job, x *dedupIndex, err error) {
+func (s *Store) failIndex(job engine.TaskKind, x *dedupIndex, err error) {
 	if err == nil || errors.Is(err, engine.ErrStopped) || errors.Is(err, dedup.ErrClosed) {
 		return // an index is closed only after its failure has been reported
 	}
@@ -100,19 +100,19 @@ func (s *Store) failIndex(job engine.Job, x *dedupIndex, err error) {
 		}
 	})
 	if first {
-		s.Report(engine.JobDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
+		s.Report(engine.TaskDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
 	}
 }
 
 // closeIndex deletes the files of the index that a field of the store points to, if any.
 func (s *Store) closeIndex(field **dedupIndex) {
 	var x *dedupIndex
-	s.LockedFor(engine.JobDedupIndex, func() { x, *field = *field, nil })
+	s.LockedFor(engine.TaskDedupIndex, func() { x, *field = *field, nil })
 	if x == nil {
 		return
 	}
 	if err := x.Close(); err != nil {
-		s.Report(engine.JobDedupIndex, err)
+		s.Report(engine.TaskDedupIndex, err)
 	}
 	s.ids.leaveToIndex(0)
 }
@@ -137,8 +137,8 @@ func (fs *indexFiles) clear() error {
 	}
 	s := fs.store
 	// Pushes are slow until the new index is built, which must not wait for rests.
-	pacer := s.NewPacer(engine.JobDedupIndex, leisurely, func() (wanted bool) {
-		s.LockedFor(engine.JobDedupIndex, func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
+	pacer := s.NewPacer(engine.TaskDedupIndex, leisurely, func() (wanted bool) {
+		s.LockedFor(engine.TaskDedupIndex, func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
 		return wanted
 	})
 	for n := range numbers {
@@ -177,6 +177,6 @@ func (f *indexFile) ReadAt(b []byte, at int64) (int, error) { return f.file.Read
 func (f *indexFile) ReadCached(b []byte, at int64) bool { return platform.ReadCached(f.file, b, at) }
 
 func (f *indexFile) Remove() error {
-	pacer := f.store.NewPacer(engine.JobDedupIndex, leisurely, nil)
+	pacer := f.store.NewPacer(engine.TaskDedupIndex, leisurely, nil)
 	return errors.Join(f.file.Close(), datadir.DeleteFile(f.file.Name(), pacer.Rest))
 }

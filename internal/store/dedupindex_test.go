@@ -289,7 +289,7 @@ func TestAFailureThatManyLookupsMeetIsReportedOnce(t *testing.T) {
 		}
 		return !lookup.Pending()
 	}))
-	got := r.Jobs.Statuses()[engine.JobDedupIndex-engine.JobFlush]
+	got := r.Tasks.Statuses()[engine.TaskDedupIndex-engine.TaskFlush]
 	if got.Failures != 1 || !strings.Contains(got.Error, r.dir.Dedup()) {
 		t.Errorf("%+v", got)
 	}
@@ -310,12 +310,12 @@ func TestAFailureOfTheIndexIsReportedAndChangesNoVerdict(t *testing.T) {
 			r.mustFlush()
 			r.wantAt(p, "a7", 7)
 			r.wantAt(p, "d", 300)
-			if r.must(r.IndexIfDue()); r.index != nil || !r.Jobs.Failing(engine.JobDedupIndex) {
+			if r.must(r.IndexIfDue()); r.index != nil || !r.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the failure is not reported, or the index is still in use")
 			}
 			r.time.Add(engine.RetryAfter + state.Second)
 			r.findNew(p, "new")
-			if r.must(r.IndexIfDue()); !r.isCovered(p) || r.Jobs.Failing(engine.JobDedupIndex) {
+			if r.must(r.IndexIfDue()); !r.isCovered(p) || r.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the index was not built again")
 			}
 			r.wantAt(p, "d", 300)
@@ -337,7 +337,7 @@ func TestADamagedRunKeepsOnlyItsQueueOutOfTheIndex(t *testing.T) {
 	r.must(err)
 	r.must(f.Close())
 	sound := r.queueWithDemand()
-	if err := r.IndexIfDue(); !IsDamage(err) || !r.Jobs.Failing(engine.JobDedupIndex) {
+	if err := r.IndexIfDue(); !IsDamage(err) || !r.Tasks.Failing(engine.TaskDedupIndex) {
 		t.Errorf("the damage is not reported: %v", err)
 	}
 	if r.isCovered(broken) || !r.isCovered(sound) {

@@ -41,8 +41,8 @@ func (s *Store) beginPeriodicDigest() {
 		return
 	}
 	d := s.beginDigest()
-	go s.Meters.Run(engine.JobDigest, func() {
-		s.finishDigest(engine.JobDigest, &d)
+	go s.Meters.Run(engine.TaskDigest, func() {
+		s.finishDigest(engine.TaskDigest, &d)
 		if s.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
 			s.periodic.Store(&d)
 		}
@@ -57,7 +57,7 @@ func (s *Store) beginDigest() (d PeriodicDigest) {
 }
 
 // finishDigest adds the entities, and releases s.checkpointing.
-func (s *Store) finishDigest(job engine.Job, d *PeriodicDigest) {
+func (s *Store) finishDigest(job engine.TaskKind, d *PeriodicDigest) {
 	defer s.checkpointing.Unlock()
 	s.LockedFor(job, func() {
 		d.Digest.Add(s.State.WalkSnapshot(true, s.WalkStep, func(entries []byte) {

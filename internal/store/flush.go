@@ -68,17 +68,17 @@ func (s *Store) TailGrew(p *state.Partition) {
 func (s *Store) FlushIfDue() error {
 	s.CheckDisk()
 	due := false
-	s.LockedFor(engine.JobFlush, func() {
+	s.LockedFor(engine.TaskFlush, func() {
 		old := len(s.tails) > 0 && s.Now()-s.tailSince >= s.Config.SealAgeSeconds*state.Second
 		// A partition cannot be packed before its flush. Only new ones count, because steady traffic to many
 		// partitions would cause a flush every second, whose short runs take memory too.
 		burst := s.StrainsMemory(s.newTails)
 		due = old || burst || s.State.TailBytes.Load() > s.Config.TailBytes/2
 	})
-	if !due && !s.Jobs.Failing(engine.JobFlush) {
+	if !due && !s.Tasks.Failing(engine.TaskFlush) {
 		return nil
 	}
-	_, err := s.flush(engine.JobFlush)
+	_, err := s.flush(engine.TaskFlush)
 	return err
 }
 
@@ -86,18 +86,20 @@ func (s *Store) FlushIfDue() error {
 // the last record that installed a flushed file, which may be of an earlier flush, or 0.
 func (s *Store) Flush() (queend.LSN, error) { return s.flush(engine.Request) }
 
-func (s *Store) flush(job engine.Job) (queend.LSN, error) { return s.flushThrough(job, math.MaxUint64) }
+func (s *Store) flush(job engine.TaskKind) (queend.LSN, error) {
+	return s.flushThrough(job, math.MaxUint64)
+}
 
 // flushThrough does nothing if an earlier flush has taken the messages through a record. With many partitions, an
 // extra flush would add many short runs.
-func (s *Store) flushThrough(job engine.Job, record queend.LSN) (lsn queend.LSN, err error) {
+func (s *Store) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend.LSN, err error) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
 	if record < s.flushedBelow {
 		return s.lastFlush, nil
 	}
 	s.flusher = job
-	defer func() { s.Report(engine.JobFlush, err) }()
+	defer func() { s.Report(engine.TaskFlush, err) }()
 	p := s.NewPacer(job, draining, nil)
 	var last queend.LSN
 	s.LockedFor(job, func() {
@@ -214,7 +216,7 @@ func (s *Store) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 			return nil
 		}
 		fill := func(w *segment.Writer) error { return addSpans(w, yields, spans, ids) }
-		f, err := s.writeSegment(s.flusher, engine.JobFlush, p.Rest, fill)
+		f, err := s.writeSegment(s.flusher, engine.TaskFlush, p.Rest, fill)
 		if err == nil {
 			for i := range spans {
 				if spans[i].temporary {

@@ -211,7 +211,7 @@ func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
 		all.oldest, all.newest = min(all.oldest, l.oldest), max(all.newest, l.newest)
 		all.first, all.last = min(all.first, l.first), max(all.last, l.last)
 	}
-	pacer, visited := s.NewPacer(engine.JobMerge, Share, s.Admission.JoinLags), 0
+	pacer, visited := s.NewPacer(engine.TaskMerge, Share, s.Admission.JoinLags), 0
 	charge := func(visits int) {
 		visited += visits
 		if visited >= runStep {

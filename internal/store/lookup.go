@@ -30,7 +30,7 @@ import (
 type IDLookup struct {
 	Patience *Patience // for offloaded messages
 
-	job            engine.Job         // see For
+	job            engine.TaskKind    // see For
 	local          bool               // see NewLocalLookup
 	tolerant       bool               // see NewTolerantLookup
 	damaged        map[idKey]struct{} // the runs that a tolerant lookup could not read
@@ -407,7 +407,7 @@ func (l *IDLookup) Plan(step func(lookup *IDLookup) (ready bool)) error {
 }
 
 // For makes l the lookup of a background job, and returns it.
-func (l *IDLookup) For(job engine.Job) *IDLookup {
+func (l *IDLookup) For(job engine.TaskKind) *IDLookup {
 	l.job = job
 	return l
 }

@@ -48,7 +48,7 @@ func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, read
 }
 
 // isForRetention reports whether the lookup, which may be nil, uses Partition.Expiring.
-func (l *IDLookup) isForRetention() bool { return l != nil && l.job == engine.JobRetention }
+func (l *IDLookup) isForRetention() bool { return l != nil && l.job == engine.TaskRetention }
 
 // FirstCreatedAt is FirstAt for a wall time: it compares with the createdAt that clients see.
 func (s *Store) FirstCreatedAt(l *IDLookup, p *state.Partition, wall int64) (off queend.Offset, ready bool) {

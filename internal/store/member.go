@@ -130,9 +130,9 @@ func (s *Store) joinLogs(
 // joinBytes bounds what joinLogs keeps in memory.
 const joinBytes = 4 << 20
 
-// EndJobs waits for a checkpoint that a request has started, and refuses further ones and all reads
+// EndTasks waits for a checkpoint that a request has started, and refuses further ones and all reads
 // of segment files. After that and Engine.StopBackground, another store may open the directory (CL6).
-func (s *Store) EndJobs() {
+func (s *Store) EndTasks() {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
 	s.checkpoints.ended = true

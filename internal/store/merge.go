@@ -47,11 +47,11 @@ func (s *Store) MergeIfDue() (err error) {
 	for round := range mergesPerRound {
 		space, unknown := engine.MeasureDisk(&s.Config)
 		if unknown != nil {
-			s.Report(engine.JobDiskCheck, unknown)
+			s.Report(engine.TaskDiskCheck, unknown)
 		}
 		var files []queend.FileID
 		var damaged *merge
-		s.LockedFor(engine.JobMerge, func() {
+		s.LockedFor(engine.TaskMerge, func() {
 			s.dropUnused()
 			s.planJoin(space)
 			damaged = s.chooseSalvage(space.Free / 2)
@@ -103,7 +103,7 @@ const footerCost = 8
 // unless their unused entries would take longer than a walk over all partitions.
 func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
 	var found *survey
-	s.LockedFor(engine.JobMerge, func() {
+	s.LockedFor(engine.TaskMerge, func() {
 		gone := 0
 		for _, id := range files {
 			gone += s.lifeOf(id).runs - s.State.Catalog.Files[id].Runs
@@ -230,8 +230,8 @@ func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.Fil
 
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
-	pacer := s.NewPacer(engine.JobDelete, leisurely, nil)
-	s.Report(engine.JobDelete, s.Files.deleteRetired(s.SyncedLocal(), pacer.Rest))
+	pacer := s.NewPacer(engine.TaskDelete, leisurely, nil)
+	s.Report(engine.TaskDelete, s.Files.deleteRetired(s.SyncedLocal(), pacer.Rest))
 	s.step("swept")
 }
 

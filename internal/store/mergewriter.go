@@ -62,8 +62,8 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 	var rest merge
 	// Any merge is late while the join lags, because the join waits for it.
 	late := func() bool { return m.overdue || s.DiskIsTight() || s.Admission.JoinLags() }
-	pace := s.NewPacer(engine.JobMerge, merging, late).Rest
-	f, err := s.writeSegment(engine.JobMerge, engine.JobMerge, pace, func(file *segment.Writer) error {
+	pace := s.NewPacer(engine.TaskMerge, merging, late).Rest
+	f, err := s.writeSegment(engine.TaskMerge, engine.TaskMerge, pace, func(file *segment.Writer) error {
 		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge, pace}
 		rest = *m // every attempt begins at the same partition
 		if err := s.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
@@ -75,10 +75,10 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 		return false, err
 	}
 	s.step("merge written")
-	s.install(engine.JobMerge, &f, m.files, pace)
+	s.install(engine.TaskMerge, &f, m.files, pace)
 	*m = rest
 	done = len(m.partitions)+len(m.large) == 0
-	s.LockedFor(engine.JobMerge, func() {
+	s.LockedFor(engine.TaskMerge, func() {
 		s.dropUnused()
 		for _, id := range m.files {
 			if done && !m.partial && s.State.Catalog.Files[id] != nil {
@@ -136,7 +136,7 @@ func (s *Store) fillOwn(w mergeWriter, m *merge) error {
 
 // nextParts returns a part for each of the first few partitions. That of a deleted one is empty.
 func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []mergePart) {
-	s.LockedFor(engine.JobMerge, func() {
+	s.LockedFor(engine.TaskMerge, func() {
 		for visited := 0; len(parts) < len(partitions) && visited < runStep; visited++ {
 			var part mergePart
 			if p := s.State.Partitions.Peek(partitions[len(parts)]); p != nil {

@@ -91,7 +91,7 @@ func (s *Store) WriteObjectFile(number queend.FileID, data []byte) error {
 // durable. uploaded is called under the lock.
 func (s *Store) RetireObjectFiles(uploaded func(*state.Object) bool) error {
 	retired := false
-	s.LockedFor(engine.JobOffload, func() {
+	s.LockedFor(engine.TaskOffload, func() {
 		for _, number := range s.Files.ObjectFiles() {
 			if o := s.State.Objects.Get(number); o != nil && o.Runs > 0 && !uploaded(o) {
 				continue

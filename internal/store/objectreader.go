@@ -55,7 +55,7 @@ func newObjectReaders(e *engine.Engine, cacheDir string) *objectReaders {
 
 // intent is what a read from an object knows of the rest of its request.
 type intent struct {
-	job       engine.Job
+	job       engine.TaskKind
 	patience  *Patience
 	satisfied bool  // the request has messages to return
 	runLeft   int64 // about how many bytes of the run follow. The next run is another partition's, and may not be read for long.
@@ -127,7 +127,7 @@ func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
 // FindLostObjects lists the bucket, and reports the objects in use that it lacks as lost, as a read of them would.
 func (s *Store) FindLostObjects(ctx context.Context) (needed, lost int, err error) {
 	var objects []state.ObjectInfo
-	s.LockedFor(engine.JobOf(ctx), func() { objects = s.ObjectsInBucket() })
+	s.LockedFor(engine.TaskOf(ctx), func() { objects = s.ObjectsInBucket() })
 	absent, err := AbsentObjects(ctx, s.Bucket, objects)
 	if err != nil {
 		return 0, 0, err
@@ -231,7 +231,7 @@ func (s *Store) IsLost(number queend.FileID) bool {
 func (s *Store) Unavailable(p *state.Partition, off queend.Offset) bool {
 	cold := p.Cold()
 	i := cold.At(off)
-	return i < len(cold) && s.Jobs.Failing(engine.JobObjectRead) && s.Files.InBucket(cold[i].File)
+	return i < len(cold) && s.Tasks.Failing(engine.TaskObjectRead) && s.Files.InBucket(cold[i].File)
 }
 
 // NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.

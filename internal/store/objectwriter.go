@@ -45,7 +45,7 @@ func (s *Store) MaxObjectBytes() int64 { return min(s.Config.SegmentBytes, maxOb
 // NewObjectWriter returns the writer of an object that will have about the given size.
 func (s *Store) NewObjectWriter(number queend.FileID, size int64) *ObjectWriter {
 	w := &ObjectWriter{store: s, number: number, sources: s.Files.sequential()}
-	pacer := s.NewPacer(engine.JobOffload, Share, s.DiskIsTight)
+	pacer := s.NewPacer(engine.TaskOffload, Share, s.DiskIsTight)
 	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, s.MaxObjectBytes())), pacer.Rest}
 	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: s.Config.ZstdLevel})
 	return w
@@ -59,7 +59,7 @@ func (w *ObjectWriter) Full() bool { return w.full || w.runs >= maxObjectRuns }
 func (w *ObjectWriter) Add(p *state.Partition, from, end queend.Offset) (next queend.Offset, err error) {
 	s := w.store
 	var sources index.Runs
-	s.LockedFor(engine.JobOffload, func() {
+	s.LockedFor(engine.TaskOffload, func() {
 		if from = max(from, p.Start); from < end && s.State.Partitions.Get(p.ID) == p {
 			sources = append(sources, p.Runs().Overlapping(from, end-1)...)
 		}
@@ -97,7 +97,7 @@ func (w *ObjectWriter) AddRetained(o *state.ObjectInfo, data []byte) error {
 	return readAsSegment(bytes.NewReader(data), o, func(r *segment.Reader) error {
 		return r.Entries(func(e segment.Entry) error {
 			from := e.Last + 1
-			s.LockedFor(engine.JobOffload, func() {
+			s.LockedFor(engine.TaskOffload, func() {
 				if p := s.State.Partitions.Get(e.Partition); p != nil {
 					if cold, i := p.Cold(), p.Cold().At(e.Last); i < len(cold) && cold[i].File == o.Number && cold[i].Pos == e.Pos {
 						from = p.Start

@@ -38,7 +38,7 @@ const (
 // Pacer inserts rests into one background job.
 type Pacer struct {
 	store  *Store
-	job    engine.Job
+	job    engine.TaskKind
 	policy Policy
 	late   func() bool
 	rested int64 // when the last rest ended
@@ -46,7 +46,7 @@ type Pacer struct {
 }
 
 // NewPacer returns a pacer for a job that begins now. It rests less while late, which may be nil, returns true.
-func (s *Store) NewPacer(job engine.Job, policy Policy, late func() bool) *Pacer {
+func (s *Store) NewPacer(job engine.TaskKind, policy Policy, late func() bool) *Pacer {
 	return &Pacer{store: s, job: job, policy: policy, late: late, rested: s.Config.Now()}
 }
 

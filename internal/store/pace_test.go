@@ -54,7 +54,7 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 	}{
 		{"flush", rig.mustFlush, 2 * state.Millisecond},
 		{"checkpoint", func() { rig.must(rig.CheckpointNow(true, false)) }, 2 * state.Millisecond},
-		{"merge or deletion", func() { rig.NewPacer(engine.JobMerge, leisurely, nil).Rest(paceBytes) }, state.Second},
+		{"merge or deletion", func() { rig.NewPacer(engine.TaskMerge, leisurely, nil).Rest(paceBytes) }, state.Second},
 	} {
 		for _, full := range []bool{false, true} {
 			rig.push("q", 10, fmt.Sprint(job.name, full))
@@ -138,7 +138,7 @@ func TestAJobRestsLessOnceItIsLate(t *testing.T) {
 		rests = append(rests, d/state.Millisecond)
 		r.time.Add(d)
 	}
-	pacer := r.NewPacer(engine.JobMerge, Share, r.After(10*state.Millisecond))
+	pacer := r.NewPacer(engine.TaskMerge, Share, r.After(10*state.Millisecond))
 	for range 4 {
 		r.time.Add(2 * state.Millisecond)
 		pacer.Rest(0)
@@ -169,7 +169,7 @@ func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
 	var rest int64
 	rig.rest = func(d int64) { rest += d }
 	rig.keepRequestsWaiting()
-	job := rig.NewPacer(engine.JobMerge, Share, nil)
+	job := rig.NewPacer(engine.TaskMerge, Share, nil)
 	rig.time.Add(state.Minute)
 	job.Rest(0)
 	if rest > state.Second/2 {
@@ -186,8 +186,8 @@ func TestTheRestsOfAFlushCountForTheJobThatNeedsIt(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		slept += time.Millisecond
 	}
-	write := func() error { return r.checkpoint(engine.JobCheckpoint, true, true) }
-	r.must(r.RunOnce(engine.Task{Job: engine.JobCheckpoint, Run: write}))
+	write := func() error { return r.checkpoint(engine.TaskCheckpoint, true, true) }
+	r.must(r.RunOnce(engine.Task{Kind: engine.TaskCheckpoint, Run: write}))
 	assert.Assert(t, slept > 0)
 	for _, job := range r.Timings().Jobs {
 		assert.Equal(t, job.Rested >= slept, job.Name == "checkpoint", "%+v after %v", job, slept)

@@ -97,8 +97,8 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	c := s.logConfig(s.dir.WAL())
 	c.Proven = proven
 	c.Readable, c.ReadableWhole = s.Config.Objects.Store != nil, true
-	c.RunSpare = func(work func()) { s.Meters.Run(engine.JobLogSpare, work) }
-	c.OnSpare = func(err error) { s.Report(engine.JobLogSpare, err) }
+	c.RunSpare = func(work func()) { s.Meters.Run(engine.TaskLogSpare, work) }
+	c.OnSpare = func(err error) { s.Report(engine.TaskLogSpare, err) }
 	if !s.Config.Manual {
 		c.SparesAhead = sparesAhead
 	}

@@ -91,7 +91,7 @@ func (s *Store) holdsErased(id queend.FileID, pacer *Pacer) (bool, error) {
 // searchRuns returns errErased if one of some runs holds erased data.
 func (s *Store) searchRuns(r *segment.Reader, entries []segment.Entry, pacer *Pacer) (err error) {
 	redactions := make([]redaction, len(entries))
-	s.LockedFor(engine.JobScrub, func() {
+	s.LockedFor(engine.TaskScrub, func() {
 		for i := range entries {
 			e := &entries[i]
 			p := s.State.Partitions.Peek(e.Partition)
@@ -152,7 +152,7 @@ func inBatches(r *segment.Reader, visit func([]segment.Entry) error) error {
 func (s *Store) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, error) {
 	found := false
 	search := func(entries []segment.Entry) error {
-		s.LockedFor(engine.JobErase, func() {
+		s.LockedFor(engine.TaskErase, func() {
 			for i := 0; i < len(entries) && !found; i++ {
 				e := &entries[i]
 				p := s.State.Partitions.Peek(e.Partition)
@@ -165,6 +165,6 @@ func (s *Store) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, 
 	}
 	s.Files.Pin(number)
 	defer s.Files.Unpin(number)
-	err := s.read(number, intent{job: engine.JobErase}, func(r *segment.Reader) error { return inBatches(r, search) })
+	err := s.read(number, intent{job: engine.TaskErase}, func(r *segment.Reader) error { return inBatches(r, search) })
 	return found, err
 }

@@ -39,7 +39,7 @@ func (s *Store) chooseSalvage(room int64) *merge {
 
 // salvage leaves the unreadable partitions out of a merge, and runs it.
 func (s *Store) salvage(m *merge) error {
-	trial, pacer := mergeWriter{sources: s.Files.sequential()}, s.NewPacer(engine.JobMerge, leisurely, nil)
+	trial, pacer := mergeWriter{sources: s.Files.sequential()}, s.NewPacer(engine.TaskMerge, leisurely, nil)
 	m.partial = true
 	m.partitions = slices.DeleteFunc(m.partitions, func(id queend.PartitionID) bool {
 		if trial.Writer == nil {

@@ -50,7 +50,7 @@ func (s *Scanner) Partitions(
 ) error {
 	walk := q.Walk()
 	if page.Offset > 0 {
-		s.LockedFor(engine.JobOf(ctx), func() { walk.Skip(page.Offset) })
+		s.LockedFor(engine.TaskOf(ctx), func() { walk.Skip(page.Offset) })
 	}
 	return s.follow(ctx, q, walk, PageEnd(page)-max(page.Offset, 0), visit, afterHold)
 }
@@ -64,7 +64,7 @@ func (s *Scanner) Busy(
 	ctx context.Context, q *state.Queue, addSums func() bool, visit Visitor, afterHold func() error,
 ) error {
 	walk := q.Walk()
-	s.LockedFor(engine.JobOf(ctx), func() {
+	s.LockedFor(engine.TaskOf(ctx), func() {
 		if addSums == nil || addSums() {
 			walk = q.WalkBusy()
 		}
@@ -90,7 +90,7 @@ func (s *Scanner) Each(ctx context.Context, q *state.Queue, visit func(*state.Pa
 func (s *Scanner) follow(
 	ctx context.Context, q *state.Queue, walk state.Walk, left int, visit Visitor, afterHold func() error,
 ) error {
-	reused := s.store.NewTolerantLookup().For(engine.JobOf(ctx))
+	reused := s.store.NewTolerantLookup().For(engine.TaskOf(ctx))
 	for more := true; more; {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline

@@ -74,13 +74,13 @@ func (x *Scrub) Advance() (Obstacle, error) {
 func (x *Scrub) listFiles() (Obstacle, error) {
 	s := x.store
 	x.note("flushing")
-	if _, err := s.flush(engine.JobScrub); err != nil {
+	if _, err := s.flush(engine.TaskScrub); err != nil {
 		return "", err
 	}
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	s.redactor = x.redactor
-	s.LockedFor(engine.JobScrub, func() { x.files, x.lastFile = s.installedFiles(), s.nextFile })
+	s.LockedFor(engine.TaskScrub, func() { x.files, x.lastFile = s.installedFiles(), s.nextFile })
 	x.total = len(x.files)
 	return "", nil
 }
@@ -88,7 +88,7 @@ func (x *Scrub) listFiles() (Obstacle, error) {
 // rewriteFiles takes one file at a time, and deletes it before the next, so it needs space for only one.
 func (x *Scrub) rewriteFiles() (Obstacle, error) {
 	s := x.store
-	pacer := s.NewPacer(engine.JobScrub, Share, nil)
+	pacer := s.NewPacer(engine.TaskScrub, Share, nil)
 	for len(x.files) > 0 {
 		if s.Stopping() {
 			return "", engine.ErrStopped
@@ -116,7 +116,7 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	live, needed := false, int64(0)
-	s.LockedFor(engine.JobScrub, func() {
+	s.LockedFor(engine.TaskScrub, func() {
 		f := s.State.Catalog.Files[id]
 		if f != nil && f.Runs == 0 {
 			s.dropUnused()
@@ -155,7 +155,7 @@ func (s *Store) deleteRetiredNow() error {
 	if err != nil {
 		return err
 	}
-	return s.Files.deleteRetired(s.SyncedLocal(), s.NewPacer(engine.JobDelete, leisurely, nil).Rest)
+	return s.Files.deleteRetired(s.SyncedLocal(), s.NewPacer(engine.TaskDelete, leisurely, nil).Rest)
 }
 
 func (x *Scrub) log() sealedLog { return x.store.Log.(sealedLog) }
@@ -176,7 +176,7 @@ func (x *Scrub) replaceCheckpoints() (Obstacle, error) {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
 	for range 2 {
-		if err := s.checkpoint(engine.JobScrub, true, false); err != nil {
+		if err := s.checkpoint(engine.TaskScrub, true, false); err != nil {
 			return "", err
 		}
 	}
@@ -257,7 +257,7 @@ func (x *Scrub) deleteRetired() (Obstacle, error) {
 		return "", err
 	}
 	left := false
-	s.LockedFor(engine.JobScrub, func() {
+	s.LockedFor(engine.TaskScrub, func() {
 		for n := range segments {
 			if id := queend.FileID(n); id <= x.lastFile && s.State.Catalog.Files[id] == nil {
 				left = true
@@ -286,7 +286,7 @@ func (s *Store) isUnusedObject(number queend.FileID) bool {
 func (x *Scrub) emptyCache() (Obstacle, error) {
 	s := x.store
 	busy := false
-	s.LockedFor(engine.JobScrub, func() {
+	s.LockedFor(engine.TaskScrub, func() {
 		isReplaced := func(id queend.FileID) bool { return s.Files.InBucket(id) && s.isUnusedObject(id) }
 		busy = slices.ContainsFunc(append(s.Files.PinnedFiles(), s.objects.fetching()...), isReplaced)
 	})

@@ -24,7 +24,9 @@ type writtenFile struct {
 // writeSegment durably writes one segment file, and calls pace after every write. After a failure it
 // starts again with a new file, because the contents of a file are unknown after a failed sync. It
 // reports all attempts but the last as failures of j, whichever job does the work.
-func (s *Store) writeSegment(job, j engine.Job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
+func (s *Store) writeSegment(
+	job, j engine.TaskKind, pace func(int), fill func(*segment.Writer) error,
+) (writtenFile, error) {
 	for try := 1; ; try++ {
 		f, err := s.trySegment(job, pace, fill)
 		permanent := errors.Is(err, segment.ErrDamaged) || errors.Is(err, segment.ErrMessage) || errors.Is(err, engine.ErrStopped)
@@ -40,14 +42,14 @@ func (s *Store) writeSegment(job, j engine.Job, pace func(int), fill func(*segme
 func (s *Store) discard(files ...writtenFile) {
 	for i := range files {
 		if err := os.Remove(s.dir.Segment(files[i].id)); err != nil {
-			s.Report(engine.JobDelete, err)
+			s.Report(engine.TaskDelete, err)
 			s.Files.Retire(files[i].id, 0)
 		}
 	}
 }
 
 func (s *Store) trySegment(
-	job engine.Job, pace func(int), fill func(*segment.Writer) error,
+	job engine.TaskKind, pace func(int), fill func(*segment.Writer) error,
 ) (out writtenFile, err error) {
 	s.LockedFor(job, func() {
 		s.nextFile++
@@ -95,7 +97,9 @@ func (s *Store) trySegment(
 //
 // It calls pace between the records. Releasing the lock is not enough: each request would then wait for a record or
 // two, and an event loop for as many as it has requests.
-func (s *Store) install(job engine.Job, f *writtenFile, replaces []queend.FileID, pace func(int)) (lsn queend.LSN) {
+func (s *Store) install(
+	job engine.TaskKind, f *writtenFile, replaces []queend.FileID, pace func(int),
+) (lsn queend.LSN) {
 	for rest, first := f.runs, true; first || len(rest) > 0; first = false {
 		if !first {
 			pace(0)

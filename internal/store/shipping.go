@@ -62,7 +62,7 @@ func (s *Store) dropLog() error {
 
 // Owner returns the id under which this broker writes to a bucket. A copy that was made by a backup, a conversion or
 // a forced recovery has another one.
-func (s *Store) Owner(job engine.Job) (queend.ID, error) {
+func (s *Store) Owner(job engine.TaskKind) (queend.ID, error) {
 	if s.Replica != nil {
 		return s.Config.Objects.Cluster, nil
 	}

@@ -46,7 +46,7 @@ type Store struct {
 	checkpointing, flushing, merging, indexing, backingUp sync.Mutex
 
 	checkpoints  checkpoints             // under checkpointing
-	flusher      engine.Job              // who is flushing; under flushing
+	flusher      engine.TaskKind         // who is flushing; under flushing
 	lastFlush    queend.LSN              // the last record of the last flush, or 0; under flushing
 	flushedBelow queend.LSN              // earlier records have no message in a tail; under flushing
 	join         joinState               // under merging
@@ -144,7 +144,7 @@ func (s *Store) StartDigests() {
 func (s *Store) Shutdown() error {
 	defer s.Close()
 	err := s.CloseLog()
-	s.Report(engine.JobDelete, s.Files.deleteRetired(s.SyncedLocal(), func(int) {}))
+	s.Report(engine.TaskDelete, s.Files.deleteRetired(s.SyncedLocal(), func(int) {}))
 	return err
 }
 
@@ -153,7 +153,7 @@ func (s *Store) Close() {
 	s.closeIndex(&s.failedIndex)
 	s.closeIndex(&s.index)
 	s.StopBackground()
-	s.Report(engine.JobObjectCache, s.objects.cache.close())
+	s.Report(engine.TaskObjectCache, s.objects.cache.close())
 	s.Files.Close()
 	s.dir.Close()
 }

@@ -95,7 +95,7 @@ func TestAFailedFlushLeavesNoFiles(t *testing.T) {
 	if _, err := os.Stat(r.dir.Segment(1)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file of the failed flush: %v", err)
 	}
-	if got := r.Jobs.Statuses()[0].Failures; got != writeTries {
+	if got := r.Tasks.Statuses()[0].Failures; got != writeTries {
 		t.Errorf("%d failures were counted, want %d", got, writeTries)
 	}
 }

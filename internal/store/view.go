@@ -16,7 +16,7 @@ import (
 // stay pinned until Release.
 type View struct {
 	store       *Store
-	job         engine.Job // that has made the view
+	job         engine.TaskKind // that has made the view
 	queue       queend.QueueID
 	part        queend.PartitionID
 	from        queend.Offset // the next offset to read

@@ -35,7 +35,7 @@ func discardedRows(listed state.Key) state.Key {
 func (svc *Service) Sweep() {
 	orphans := 0
 	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
-		svc.LockedFor(engine.JobSweep, func() {
+		svc.LockedFor(engine.TaskSweep, func() {
 			svc.reads.rotate(svc.Now())
 			more = svc.Plans()
 			if more && !svc.sweepDiscarded() {

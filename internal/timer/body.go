@@ -30,7 +30,7 @@ var errBodyGone = errors.New("it is no longer stored")
 // readBodies returns each timer with its body or an error. It reads them in the order of their
 // addresses, so that each block is decompressed once. It logs the firstFailure of the reads, because a
 // repeated read may succeed and hide the error. The caller must not hold the lock.
-func (svc *Service) readBodies(job engine.Job, timers []state.Timer) []stored {
+func (svc *Service) readBodies(job engine.TaskKind, timers []state.Timer) []stored {
 	all, left := make([]stored, len(timers)), make([]*stored, len(timers))
 	for i := range timers {
 		all[i].Timer, left[i] = timers[i], &all[i]
@@ -53,7 +53,7 @@ func (svc *Service) readBodies(job engine.Job, timers []state.Timer) []stored {
 
 // withBodies yields timers in their order, and holds only a few bodies in memory at a time. The caller
 // must not hold the lock.
-func (svc *Service) withBodies(job engine.Job, timers []state.Timer) iter.Seq[*stored] {
+func (svc *Service) withBodies(job engine.TaskKind, timers []state.Timer) iter.Seq[*stored] {
 	return func(yield func(*stored) bool) {
 		for len(timers) > 0 {
 			n := 0
@@ -73,7 +73,7 @@ func (svc *Service) withBodies(job engine.Job, timers []state.Timer) iter.Seq[*s
 
 // readPartition is readBodies for sorted timers whose bodies are in one partition. It returns the
 // firstFailure of its reads.
-func (svc *Service) readPartition(job engine.Job, timers []*stored) (failed error) {
+func (svc *Service) readPartition(job engine.TaskKind, timers []*stored) (failed error) {
 	first, last := timers[0].Body, timers[len(timers)-1].Body
 	var view *store.View
 	svc.LockedFor(job, func() {

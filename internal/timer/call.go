@@ -192,13 +192,13 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 			t.Due = old.Due
 		}
 	}
-	terms, err := c.acceptTerms(i)
+	options, err := c.acceptOptions(i)
 	if err != nil {
 		return err
 	}
 	body := s.body
 	body.ID = id
-	terms.SetOn(&body.Message)
+	options.SetOn(&body.Message)
 	if err := c.protect(i, &body); err != nil {
 		return err
 	}
@@ -207,13 +207,13 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	return nil
 }
 
-// acceptTerms returns the terms of the message of operation i.
-func (c *Call) acceptTerms(i int) (produce.Terms, error) {
-	terms, err := c.svc.producer.AcceptTerms(c.tenant, c.ops[i].Queue, c.ops[i].Terms)
+// acceptOptions returns the options of the message of operation i.
+func (c *Call) acceptOptions(i int) (produce.MessageOptions, error) {
+	options, err := c.svc.producer.AcceptOptions(c.tenant, c.ops[i].Queue, c.ops[i].Options)
 	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Code == engine.CodeBadRequest {
 		err = badOp(i, "%s", refusal.Text)
 	}
-	return terms, err
+	return options, err
 }
 
 // protect encrypts the body of operation i if its queue requires that (T18).

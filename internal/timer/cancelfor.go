@@ -53,7 +53,7 @@ func (c *partitionCancel) finishStep(ctx context.Context) (err error) {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline
 		}
-		read := c.svc.readBodies(engine.JobOf(ctx), c.step)
+		read := c.svc.readBodies(engine.TaskOf(ctx), c.step)
 		c.step = c.step[:0]
 		c.svc.Locked(func() { err = c.cancel(read) })
 	}

@@ -17,13 +17,13 @@ const cleanupStep = 1024
 // unusedTime. The store then frees their space. The caller holds svc.firing.
 func (svc *Service) removeUnusedPartitions() {
 	var now int64
-	svc.LockedFor(engine.JobTimers, func() { now = svc.Now() })
+	svc.LockedFor(engine.TaskTimers, func() { now = svc.Now() })
 	if now < svc.cleanupAt {
 		return
 	}
 	svc.cleanupAt = now + unusedTime
-	svc.LockedFor(engine.JobTimers, svc.dropEmptyIndexes)
-	svc.eachBodyPartition(engine.JobTimers, func(partitions []*state.Partition) {
+	svc.LockedFor(engine.TaskTimers, svc.dropEmptyIndexes)
+	svc.eachBodyPartition(engine.TaskTimers, func(partitions []*state.Partition) {
 		rec := svc.Begin()
 		for _, p := range partitions {
 			if svc.State.TimerBodies[p.ID] == 0 && p.LastPush+unusedTime <= rec.Timestamp {
@@ -35,7 +35,7 @@ func (svc *Service) removeUnusedPartitions() {
 }
 
 // eachBodyPartition calls visit under the lock, with some of the partitions of bodies at a time.
-func (svc *Service) eachBodyPartition(job engine.Job, visit func([]*state.Partition)) {
+func (svc *Service) eachBodyPartition(job engine.TaskKind, visit func([]*state.Partition)) {
 	var q *state.Queue
 	svc.LockedFor(job, func() { q = svc.State.Queue(state.DefaultTenant, state.TimersQueue) })
 	if q == nil {

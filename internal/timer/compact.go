@@ -41,7 +41,7 @@ func (svc *Service) Compact() error {
 	svc.compacting.Lock()
 	defer svc.compacting.Unlock()
 	var now int64
-	svc.LockedFor(engine.JobTimerCompaction, func() { now = svc.Now() })
+	svc.LockedFor(engine.TaskTimerCompaction, func() { now = svc.Now() })
 	if !svc.Plans() || now < svc.compactAt {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (svc *Service) Compact() error {
 
 func (svc *Service) trim(vacated cuts) {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(vacated)), cleanupStep) {
-		svc.LockedFor(engine.JobTimerCompaction, func() {
+		svc.LockedFor(engine.TaskTimerCompaction, func() {
 			rec := svc.Begin()
 			for _, id := range ids {
 				if p := svc.State.Partitions.Get(id); p != nil && p.Start < vacated[id] {
@@ -78,9 +78,9 @@ func (svc *Service) trim(vacated cuts) {
 func (svc *Service) forgetUnmovable() {
 	for id, t := range svc.unmovable {
 		var current state.Timer
-		svc.LockedFor(engine.JobTimerCompaction, func() { current, _ = svc.State.Timers.Get(t.Key) })
+		svc.LockedFor(engine.TaskTimerCompaction, func() { current, _ = svc.State.Timers.Get(t.Key) })
 		if current.Body == t.Body && t.retry {
-			t = svc.readBodies(engine.JobTimerCompaction, []state.Timer{current})[0]
+			t = svc.readBodies(engine.TaskTimerCompaction, []state.Timer{current})[0]
 			svc.unmovable[id] = t
 		}
 		if current.Body != t.Body || t.err == nil {
@@ -95,7 +95,7 @@ func (svc *Service) forgetUnmovable() {
 func (svc *Service) wastefulPartitions() cuts {
 	ends := cuts{}
 	var total, tolerated int64
-	svc.eachBodyPartition(engine.JobTimerCompaction, func(partitions []*state.Partition) {
+	svc.eachBodyPartition(engine.TaskTimerCompaction, func(partitions []*state.Partition) {
 		tolerated = wastePerTimer * int64(svc.State.Timers.Len())
 		mayWrite := svc.DiskRefusal() == nil
 		for _, p := range partitions {
@@ -118,8 +118,8 @@ func (svc *Service) wastefulPartitions() cuts {
 // is scheduled meanwhile has its body after the cut.
 func (svc *Service) vacate(at cuts) (done bool, err error) {
 	var all state.View[state.Timer]
-	svc.LockedFor(engine.JobTimerCompaction, func() { all = svc.State.Timers.Frozen() })
-	pacer := svc.store.NewPacer(engine.JobTimerCompaction, store.Share, svc.store.After(compactInterval))
+	svc.LockedFor(engine.TaskTimerCompaction, func() { all = svc.State.Timers.Frozen() })
+	pacer := svc.store.NewPacer(engine.TaskTimerCompaction, store.Share, svc.store.After(compactInterval))
 	overdue := svc.store.After(overdueAfter)
 	var batch []state.Timer
 	var size int64
@@ -142,7 +142,7 @@ func (svc *Service) vacate(at cuts) (done bool, err error) {
 
 // moveBatch reads bodies together, because they share blocks, and moves them in parts.
 func (svc *Service) moveBatch(batch []state.Timer, at cuts, pacer *store.Pacer, overdue func() bool) error {
-	left := svc.readBodies(engine.JobTimerCompaction, batch)
+	left := svc.readBodies(engine.TaskTimerCompaction, batch)
 	for len(left) > 0 && !svc.Stopping() {
 		n := min(partTimers, len(left))
 		if overdue() {
@@ -172,7 +172,7 @@ func (svc *Service) move(timers []stored, at cuts) error {
 	}
 	defer release()
 	for step := range slices.Chunk(timers, stepTimers) {
-		svc.LockedFor(engine.JobTimerCompaction, func() { svc.moveStep(step, at) })
+		svc.LockedFor(engine.TaskTimerCompaction, func() { svc.moveStep(step, at) })
 	}
 	return svc.Log.Wait(context.Background(), svc.Log.Last())
 }

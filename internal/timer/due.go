@@ -75,7 +75,7 @@ func (svc *Service) Fire() error {
 	}
 	w := writes{svc: svc}
 	for !svc.Stopping() {
-		svc.NoteClockStep(engine.JobTimers) // so that nothing fires early after a step backwards
+		svc.NoteClockStep(engine.TaskTimers) // so that nothing fires early after a step backwards
 		rewinding := svc.rewind()
 		due, size, now := svc.takeDue()
 		if len(due) == 0 && rewinding {
@@ -107,7 +107,7 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 	}
 	var queues []share
 	var now int64
-	svc.LockedFor(engine.JobTimers, func() {
+	svc.LockedFor(engine.TaskTimers, func() {
 		now = svc.Now()
 		wallNow = now + svc.State.Clock.Offset()
 		keys := svc.dueQueues(now)
@@ -196,7 +196,7 @@ func (w *writes) await() error {
 func (svc *Service) fireRound(timers []state.Timer, now int64) {
 	var failed error
 	// Preparing a step at a time leaves the lock free between two steps, so that requests get it.
-	for due := range slices.Chunk(svc.readBodies(engine.JobTimers, timers), stepTimers) {
+	for due := range slices.Chunk(svc.readBodies(engine.TaskTimers, timers), stepTimers) {
 		firings := make([]firing, len(due))
 		for i := range due {
 			svc.useNewestKey(&due[i])
@@ -209,5 +209,5 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 			firings = firings[n:]
 		}
 	}
-	svc.Report(engine.JobTimers, failed)
+	svc.Report(engine.TaskTimers, failed)
 }

@@ -36,7 +36,7 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	b := &t.body
 	f.item = produce.PushItem{
 		Queue: t.Space, Partition: b.Partition, TxnID: b.TxnID, TraceID: b.TraceID, Headers: b.Headers,
-		Payload: PayloadOf(b), Terms: produce.TermsOf(&b.Message),
+		Payload: PayloadOf(b), Options: produce.OptionsOf(&b.Message),
 	}
 	produce.SetID(&f.item, b.ID)
 	if b.Encrypted {
@@ -116,14 +116,14 @@ func (svc *Service) fireStep(step []firing) {
 // push commits the messages of a step and the ends of its timers in one record (T6). It leaves out the
 // timers that have changed since they were read (T12).
 func (svc *Service) push(step []firing) (refused error) {
-	envelopes := svc.producer.EncryptAhead(engine.JobTimers, step[0].Tenant, func(yield func(*produce.PushItem) bool) {
+	envelopes := svc.producer.EncryptAhead(engine.TaskTimers, step[0].Tenant, func(yield func(*produce.PushItem) bool) {
 		for i := range step {
 			if !yield(&step[i].item) {
 				return
 			}
 		}
 	})
-	err := svc.store.NewLocalLookup().For(engine.JobTimers).Plan(func(lookup *store.IDLookup) (ready bool) {
+	err := svc.store.NewLocalLookup().For(engine.TaskTimers).Plan(func(lookup *store.IDLookup) (ready bool) {
 		if _, full := svc.full[step[0].Queue()]; full || svc.heldBack() {
 			return true
 		}
@@ -216,7 +216,7 @@ const maxErrorBytes = 300
 // fail counts an attempt, and after the last one files a dead letter (T15, T16). A timer whose body is
 // unknown stays pending instead, because a dead letter without its payload could not be replayed.
 func (svc *Service) fail(f *firing, cause error) {
-	svc.LockedFor(engine.JobTimers, func() {
+	svc.LockedFor(engine.TaskTimers, func() {
 		if !svc.unchanged(f.stored) || svc.heldBack() {
 			return
 		}

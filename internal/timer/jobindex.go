@@ -246,31 +246,34 @@ func (svc *Service) OfJob(
 	return all, true, ready
 }
 
-// Cancels reports whether a note for the key of a timer is about its present body. An imported note has no id.
-func Cancels(note *state.Note, body *produce.TimerBody) bool {
-	if note.ID.IsZero() {
-		return note.TxnID == string(body.TxnID)
+// Cancels reports whether an annotation for the key of a timer is about its present body. An imported annotation has no
+// id.
+func Cancels(annotation *state.JobAnnotation, body *produce.TimerBody) bool {
+	if annotation.ID.IsZero() {
+		return annotation.TxnID == string(body.TxnID)
 	}
-	return note.ID == body.ID
+	return annotation.ID == body.ID
 }
 
 // carryCancels moves the notes that cancel a timer for single groups to the message that it pushes (J6).
 func (svc *Service) carryCancels(rec *state.Record, f *firing, to func() state.Address) {
-	if svc.State.Notes.Len() == 0 {
+	if svc.State.JobAnnotations.Len() == 0 {
 		return
 	}
 	q := svc.State.Queue(f.Tenant, f.Space)
 	if q == nil {
 		return
 	}
-	for note := range svc.State.NotesFrom(state.NoteKey{Kind: state.NoteTimerCancel, Queue: q.ID, Timer: f.Name}) {
-		if note.Queue != q.ID || note.Timer != f.Name {
+	for annotation := range svc.State.AnnotationsFrom(state.AnnotationKey{
+		Kind: state.TimerCancellation, Queue: q.ID, Timer: f.Name,
+	}) {
+		if annotation.Queue != q.ID || annotation.Timer != f.Name {
 			return
 		}
-		rec.Add(&state.NoteGone{NoteKey: note.NoteKey})
-		if Cancels(&note, &f.body) {
-			note.Kind, note.At, note.Timer, note.ID = state.NoteCancel, to(), "", queend.ID{}
-			rec.Add(&state.NoteSet{Note: note})
+		rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
+		if Cancels(&annotation, &f.body) {
+			annotation.Kind, annotation.At, annotation.Timer, annotation.ID = state.Cancellation, to(), "", queend.ID{}
+			rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 		}
 	}
 }

@@ -22,17 +22,17 @@ type Op struct {
 	TxnID      []byte // the message's transaction id; optional for a cancel, which only echoes it
 
 	// The rest is for a schedule.
-	Delay     int64         // microseconds; 0 or less is due at once
-	Instant   bool          // Delay is a wall time instead
-	Partition string        // "" is DefaultPartition
-	Payload   []byte        // normally JSON
-	Zstd      bool          // Payload is compressed
-	Encrypted bool          // the client has encrypted Payload
-	Headers   []byte        // a validated JSON object; nil: none
-	Cron      string        // makes the timer recur, from the first slot after Delay on
-	TimeZone  string        // of Cron; "" is UTC
-	Terms     produce.Terms // of the message; its lifetime begins when the timer fires
-	Jobs      bool          // a queue that does not exist is created at once, with the preset for jobs
+	Delay     int64                  // microseconds; 0 or less is due at once
+	Instant   bool                   // Delay is a wall time instead
+	Partition string                 // "" is DefaultPartition
+	Payload   []byte                 // normally JSON
+	Zstd      bool                   // Payload is compressed
+	Encrypted bool                   // the client has encrypted Payload
+	Headers   []byte                 // a validated JSON object; nil: none
+	Cron      string                 // makes the timer recur, from the first slot after Delay on
+	TimeZone  string                 // of Cron; "" is UTC
+	Options   produce.MessageOptions // of the message; its lifetime begins when the timer fires
+	Jobs      bool                   // a queue that does not exist is created at once, with the preset for jobs
 }
 
 func (op *Op) delay() produce.Delay { return produce.Delay{Micros: op.Delay, Absolute: op.Instant} }

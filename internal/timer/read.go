@@ -26,7 +26,7 @@ type Info struct {
 	Attempts              int64
 	LastError             string
 	CreatedAt, UpdatedAt  int64
-	Terms                 produce.Terms
+	Options               produce.MessageOptions
 }
 
 func (svc *Service) info(t *stored) Info {
@@ -35,7 +35,7 @@ func (svc *Service) info(t *stored) Info {
 		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: clock.DeliverAt(&t.Timer), TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
 		Encrypted: b.Encrypted || b.ClientEncrypted, Headers: bytes.Clone(b.Headers), Producer: producerOf(b), Cron: b.Cron, TimeZone: b.Zone,
 		Attempts: t.Attempts, LastError: t.LastError, CreatedAt: clock.Wall(t.Created), UpdatedAt: clock.Wall(cmp.Or(b.Time, t.Created)),
-		Terms: produce.TermsOf(&b.Message),
+		Options: produce.OptionsOf(&b.Message),
 	}
 	if t.err != nil {
 		info.LastError = t.err.Error()

@@ -61,7 +61,7 @@ func (s slots) current(due, now int64) (slot int64, fires bool) {
 func (svc *Service) passOver(firings []firing) []firing {
 	return slices.DeleteFunc(firings, func(f firing) bool {
 		if f.idle {
-			svc.LockedFor(engine.JobTimers, func() { svc.moveTo(f.stored, f.next) })
+			svc.LockedFor(engine.TaskTimers, func() { svc.moveTo(f.stored, f.next) })
 		}
 		return f.idle
 	})
@@ -86,7 +86,7 @@ func (svc *Service) rewind() (more bool) {
 	var candidates []state.Timer
 	var now int64
 	var stepped bool
-	svc.LockedFor(engine.JobTimers, func() {
+	svc.LockedFor(engine.TaskTimers, func() {
 		if svc.rewindFrom == nil && svc.rewindAt != 0 && svc.Now() >= svc.rewindAt {
 			svc.rewindFrom, svc.rewindAt = &state.Key{}, 0
 		}
@@ -97,14 +97,14 @@ func (svc *Service) rewind() (more bool) {
 		more = svc.rewindFrom != nil
 	})
 	failed := stepped && svc.rewindAt != 0 // an earlier step failed, so the pause restarts after this one
-	for t := range svc.withBodies(engine.JobTimers, candidates) {
+	for t := range svc.withBodies(engine.TaskTimers, candidates) {
 		if slot, earlier := svc.earlierSlot(t, now); earlier {
-			svc.LockedFor(engine.JobTimers, func() { svc.moveTo(t, slot) })
+			svc.LockedFor(engine.TaskTimers, func() { svc.moveTo(t, slot) })
 		}
 		failed = failed || t.retry
 	}
 	if failed {
-		svc.LockedFor(engine.JobTimers, func() { svc.rewindAt = svc.Now() + rewindRetry })
+		svc.LockedFor(engine.TaskTimers, func() { svc.rewindAt = svc.Now() + rewindRetry })
 	}
 	return more
 }

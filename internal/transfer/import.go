@@ -22,7 +22,7 @@ import (
 type importer struct {
 	*remote.Remote
 	keyedImport
-	termsImport
+	optionsImport
 	jobImport
 	purged, deleted, overwrite bool // the flags
 	permitted                  bool // see checkRole
@@ -78,7 +78,7 @@ func newImporter() *importer {
 		overridden: map[flowKeyName]bool{}, pendingTimers: map[string]map[string]bool{},
 		seed:         maphash.MakeSeed(),
 		statusCounts: map[string]int{}, resumed: map[string]bool{},
-		termsImport:    termsImport{withoutPriorities: map[string]bool{}, keepsPriority: map[string]bool{}},
+		optionsImport:  optionsImport{withoutPriorities: map[string]bool{}, keepsPriority: map[string]bool{}},
 		unknownOptions: map[string]bool{},
 	}
 }
@@ -116,7 +116,7 @@ func (m *importer) run() int {
 // readFrom imports the whole input.
 func (m *importer) readFrom(in io.Reader) error {
 	defer m.progress.End()
-	return errors.Join(m.all(in), m.finishTerms())
+	return errors.Join(m.all(in), m.finishOptions())
 }
 
 // advise returns a clause about a flag of import, unless the user has run another command.

@@ -87,8 +87,8 @@ type reply struct {
 	Lease    string
 	Acked    []acked
 	Letters  []deadLetter
-	N        int64              // configure: leaseTime; a call that writes a row: its version; pass-expired: an offset
-	Failing  []engine.JobStatus // health
+	N        int64               // configure: leaseTime; a call that writes a row: its version; pass-expired: an offset
+	Failing  []engine.TaskStatus // health
 }
 
 type pushed struct {
@@ -213,7 +213,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 	case "maintain":
 		err = r.b.Maintain()
 	case "health":
-		out.Failing = slices.DeleteFunc(r.b.Telemetry.Health().Jobs, func(j engine.JobStatus) bool {
+		out.Failing = slices.DeleteFunc(r.b.Telemetry.Health().Jobs, func(j engine.TaskStatus) bool {
 			return j.Error == ""
 		})
 	case "advance":
@@ -272,7 +272,7 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 	if c.Queue == archiveQueue {
 		req.Settings = append(req.Settings, state.Setting{Name: "offloadAfterSeconds", Int: 1}, state.Setting{Name: "dedupWindowSeconds", Int: 1})
 	}
-	if c.Queue == termsQueue {
+	if c.Queue == priorityQueue {
 		req.Settings = append(req.Settings, state.Setting{Name: "priorities", Bool: true}, state.Setting{Name: "onExpiry", Text: "deadLetter"})
 	}
 	res, err := r.b.Admin.Configure(ctx, req)
@@ -288,7 +288,7 @@ func pushItems(items []item) []produce.PushItem {
 	var out []produce.PushItem
 	for _, it := range items {
 		out = append(out, produce.PushItem{
-			Queue: it.Queue, Partition: it.Part, TxnID: []byte(it.Txn), Payload: []byte(payload(it.Txn)), Terms: termsOf(it.Txn),
+			Queue: it.Queue, Partition: it.Part, TxnID: []byte(it.Txn), Payload: []byte(payload(it.Txn)), Options: optionsOf(it.Txn),
 		})
 	}
 	return out

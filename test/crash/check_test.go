@@ -67,7 +67,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		stored: map[partitionKey]*stored{}, cursor: map[reader]int64{}, listed: map[address]deadLetter{},
 	}
 	c.run()
-	c.checkTerms()
+	c.checkMessageOptions()
 	c.checkFollowed()
 	c.checkInterventions()
 	c.checkKeyed()
@@ -299,7 +299,7 @@ func (c *checker) drain(r reader) {
 func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		if l.Queue == termsQueue || l.Queue == jobsQueue || l.Queue == followedQueue {
+		if l.Queue == priorityQueue || l.Queue == jobsQueue || l.Queue == followedQueue {
 			continue // see checkUrgentAndExpired, checkJobs and checkFollowed
 		}
 		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}

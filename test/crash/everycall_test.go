@@ -171,7 +171,7 @@ func shortRuns(mode fusedisk.Mode, class string) int {
 func (c *campaign) failCall(m *fusedisk.Mount, sc *scenario, before *session, f *callFault) {
 	s := &session{t: c.t, d: fusedisk.New(before.d.Now()), h: before.h.until(never), ahead: before.ahead, writer: before.writer}
 	f.d, f.counts, s.d.Fail = s.d, map[string]int{}, f.step
-	var stillFailing []engine.JobStatus
+	var stillFailing []engine.TaskStatus
 	started := s.open(m, true)
 	survived := started && s.through(func(s *session) {
 		sc.work(s)

@@ -190,7 +190,7 @@ func (c *campaign) bootAgain(m *fusedisk.Mount, name string, image *fusedisk.Ima
 	}
 	for _, e := range h.until(0).events {
 		if e.Op == "push" && e.done == never && e.Items[0].Queue != spooledQueue {
-			if q := e.Items[0].Queue; q == termsQueue { // the weaker sync modes may have lost its options
+			if q := e.Items[0].Queue; q == priorityQueue { // the weaker sync modes may have lost its options
 				s.do(call{Op: "configure", Queue: q})
 			}
 			s.do(call{Op: "push", Items: e.Items})

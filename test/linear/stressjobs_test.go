@@ -104,7 +104,7 @@ func (x *jobStress) push(n int) {
 	for range n {
 		x.pushed++
 		item := produce.PushItem{Queue: jobQueue, TxnID: []byte(strconv.Itoa(x.pushed))}
-		item.Payload, item.Terms.Priority = fmt.Appendf(nil, `{"n":1,"text":"%100d"}`, x.pushed), int32(x.pushed%5/4)
+		item.Payload, item.Options.Priority = fmt.Appendf(nil, `{"n":1,"text":"%100d"}`, x.pushed), int32(x.pushed%5/4)
 		items = append(items, item)
 		if x.seed&withFilter != 0 && x.pushed%3 == 0 {
 			items = append(items, produce.PushItem{Queue: jobQueue, Payload: []byte(`{"n":0}`)})

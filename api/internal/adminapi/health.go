@@ -133,8 +133,8 @@ func appendRaft(dst []byte, s *cluster.Status, details bool) []byte {
 
 // appendFailing adds the member failing, which lists the background jobs whose
 // last attempt failed. It is left out when there is none.
-func appendFailing(dst []byte, jobs []engine.JobStatus) []byte {
-	failing := slices.DeleteFunc(jobs, func(j engine.JobStatus) bool { return j.Error == "" })
+func appendFailing(dst []byte, jobs []engine.TaskStatus) []byte {
+	failing := slices.DeleteFunc(jobs, func(j engine.TaskStatus) bool { return j.Error == "" })
 	if len(failing) == 0 {
 		return dst
 	}

@@ -46,8 +46,8 @@ func (m exportedMessage) Check() (admin.ImportMessage, error) {
 	}
 	out.Queue, out.Partition, out.TxnID, out.Payload = m.Queue, m.Partition, m.TxnID, m.Payload
 	out.Headers = header.AddOriginalID(m.Headers, queend.ID(m.OriginalID))
-	out.Terms.Priority = int32(min(m.Priority, math.MaxInt32)) // the broker checks the range
-	out.Terms.TTLSeconds = int32(min(m.TTLSeconds, math.MaxInt32))
+	out.Options.Priority = int32(min(m.Priority, math.MaxInt32)) // the broker checks the range
+	out.Options.TTLSeconds = int32(min(m.TTLSeconds, math.MaxInt32))
 	if m.Offset != nil {
 		out.Offset = queend.Offset(*m.Offset)
 	}

@@ -83,7 +83,7 @@ func appendMessage(dst []byte, clock broker.Clock, m *inspect.Message) []byte {
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
 	dst = httpx.AppendHeaders(dst, m.Headers)
-	return httpx.AppendTerms(dst, &m.Message, clock.CreatedAt(m.PartitionUUID, m.Time))
+	return httpx.AppendOptions(dst, &m.Message, clock.CreatedAt(m.PartitionUUID, m.Time))
 }
 
 // appendListed writes a message of the listing.

@@ -272,8 +272,8 @@ func applyAcks(r *httpx.Request, call ackCall, items []consume.AckItem) {
 		return
 	}
 	ack := r.Broker.Consumer.Ack
-	if r.Turn != nil {
-		ack = r.Turn.Ack
+	if r.Batch != nil {
+		ack = r.Batch.Ack
 	}
 	results, err := ack(r.Server.Statements.For(r), r.Tenant, call.group, items)
 	if r.MustWait = err == engine.ErrMustWait; r.MustWait {

@@ -20,7 +20,7 @@ import (
 
 // FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions, ephemeral traffic and
 // key-value calls that are small and wait for nothing but the log, which is most traffic. All requests of one loop
-// iteration form a commit batch (a broker.Turn): they share one commit, and their responses are sent
+// iteration form a broker.CommitBatch: they share one commit, and their responses are sent
 // after it. It runs the same handlers as the goroutines do.
 //
 // Every connection starts with fasthttp. It moves to a loop after a request that the loop could
@@ -29,10 +29,10 @@ import (
 type FastPath struct {
 	server   *httpx.Server
 	listener *transport.Listener
-	handed   *sync.WaitGroup // counts the goroutines of connections that have left the loop
-	maxBytes int             // largest body served here
-	turn     *broker.Turn    // the open commit batch; nil until a request needs one
-	broker   *broker.Broker  // of turn
+	handed   *sync.WaitGroup     // counts the goroutines of connections that have left the loop
+	maxBytes int                 // largest body served here
+	batch    *broker.CommitBatch // the open commit batch; nil until a request needs one
+	broker   *broker.Broker      // of batch
 	ctx      fasthttp.RequestCtx
 	request  httpx.Request // the request being served
 	head     bytes.Reader  // of the request being read
@@ -90,8 +90,8 @@ func (e *FastPath) Begin() {}
 // of a cluster that does not lead or has lost the lead since the batch began.
 func (e *FastPath) beginTurn() bool {
 	b := e.server.Serving()
-	if b != nil && e.turn == nil {
-		e.turn, e.broker = b.BeginTurn(), b
+	if b != nil && e.batch == nil {
+		e.batch, e.broker = b.BeginCommitBatch(), b
 	}
 	return b != nil && b == e.broker
 }
@@ -105,7 +105,7 @@ func (e *FastPath) giveBroker(r *httpx.Request) bool {
 	if !e.beginTurn() {
 		return false
 	}
-	r.Broker, r.Turn = e.broker, e.turn
+	r.Broker, r.Batch = e.broker, e.batch
 	return true
 }
 
@@ -114,16 +114,16 @@ func (e *FastPath) giveBroker(r *httpx.Request) bool {
 // push arrives; so the loop may wait a millisecond for that push. An ack never waits if its
 // partition has more messages or its group has no other pop parked, because its response is what
 // lets the consumer continue.
-func (e *FastPath) CanWait() bool { return e.turn != nil && !e.urgent && e.turn.CanWait() }
+func (e *FastPath) CanWait() bool { return e.batch != nil && !e.urgent && e.batch.CanWait() }
 
 // Commit returns the call that makes the batch durable.
 func (e *FastPath) Commit() (call func(), patience time.Duration) {
-	if e.turn == nil {
+	if e.batch == nil {
 		return nil, 0
 	}
-	e.commit = &commit{turn: e.turn, done: make(chan struct{})}
-	e.turn, e.broker = nil, nil
-	e.request.Broker, e.request.Turn = nil, nil // a retired broker must not stay in memory
+	e.commit = &commit{batch: e.batch, done: make(chan struct{})}
+	e.batch, e.broker = nil, nil
+	e.request.Broker, e.request.Batch = nil, nil // a retired broker must not stay in memory
 	return e.commit.run, min(maxCommitWait, e.server.PushTimeout, e.server.StatementTimeout)
 }
 
@@ -318,7 +318,7 @@ func (e *FastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	if q == nil || !e.beginTurn() {
 		return eventloop.Wait
 	}
-	res, done, err := e.turn.Next(q.Poll)
+	res, done, err := e.batch.Next(q.Poll)
 	if !done {
 		return eventloop.Wait
 	}

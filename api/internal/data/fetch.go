@@ -174,7 +174,7 @@ func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
 	dst = httpx.AppendTime(dst, "ts", m.Time, httpx.LayoutMicros)
 	dst = httpx.AppendHeaders(dst, headers)
-	return append(httpx.AppendTerms(dst, m, m.Time), '}')
+	return append(httpx.AppendOptions(dst, m, m.Time), '}')
 }
 
 type offsetsBody struct {

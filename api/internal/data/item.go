@@ -110,7 +110,7 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *pr
 	if !hasQueue {
 		return it, errQueueRequired
 	}
-	if err := at.CheckTerms(it.Queue, it.Terms); err != nil {
+	if err := at.CheckOptions(it.Queue, it.Options); err != nil {
 		return it, errField("priority", err.Error())
 	}
 	if it.Delay != nil && !it.Delay.Absolute && it.Delay.Micros <= 0 {
@@ -143,7 +143,7 @@ func setItemField(it *produce.PushItem, hasQueue *bool, before *produce.PushItem
 	case "delayMs", "deliverAt":
 		return setDelay(it, key, v)
 	case "priority", "ttlSeconds":
-		httpx.ReadTerm(key, v, &it.Terms)
+		httpx.ReadOption(key, v, &it.Options)
 		return nil
 	case "preset":
 		it.Jobs = httpx.IsJobsPreset(v)

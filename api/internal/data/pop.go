@@ -90,7 +90,7 @@ func pop(r *httpx.Request, req consume.PopRequest) {
 		return
 	}
 	r.PopTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.Server.PushTimeout + popMargin
-	if r.Turn != nil {
+	if r.Batch != nil {
 		BeginPoll(r, req, respondPop)
 		return
 	}
@@ -118,14 +118,14 @@ func BeginPoll(r *httpx.Request, req consume.PopRequest, respond PopResponder) {
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error
-	if q.Poll, err = r.Turn.Pop(&q.req, r.LoopConn.Wake); err != nil {
+	if q.Poll, err = r.Batch.Pop(&q.req, r.LoopConn.Wake); err != nil {
 		respond(r, &q.req, nil, err)
 		return
 	}
 	if r.Server.Member.Load() != nil {
 		q.Once() // only a goroutine can move a waiting pop to the next leader
 	}
-	if res, done, err := r.Turn.Next(q.Poll); done {
+	if res, done, err := r.Batch.Next(q.Poll); done {
 		if r.MustWait = err == engine.ErrMustWait; !r.MustWait {
 			respond(r, &q.req, res, err)
 		}
@@ -247,10 +247,10 @@ func readPop(r *httpx.Request, req *consume.PopRequest) {
 	if r.Producer != nil {
 		req.Caller.Subject = *r.Producer
 	}
-	if req.Wait && r.Turn == nil {
+	if req.Wait && r.Batch == nil {
 		req.Watch = r.WatchHangup
 	}
-	if (req.Wait || req.AutoAck) && r.Turn == nil {
+	if (req.Wait || req.AutoAck) && r.Batch == nil {
 		req.StillThere = func() bool { return !r.ClientGone() }
 	}
 	if req.Wait {
@@ -421,7 +421,7 @@ func (w *previousMessage) appendDelivered(dst []byte, m *consume.Delivered, res 
 	w.lease = span{at, len(dst)}
 	dst = httpx.AppendHeaders(dst, m.Headers)
 	if m.Priority != 0 || m.TTLSeconds != 0 {
-		dst = httpx.AppendTerms(dst, m.Message, w.clock.CreatedAt(m.PartitionUUID, m.Time))
+		dst = httpx.AppendOptions(dst, m.Message, w.clock.CreatedAt(m.PartitionUUID, m.Time))
 	}
 	return append(dst, '}')
 }

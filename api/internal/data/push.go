@@ -46,11 +46,11 @@ func (s *pushScratch) release() {
 
 // push stores the items, on the fast path within the current commit batch.
 func (s *pushScratch) push(ctx context.Context, r *httpx.Request) (results []produce.PushResult, err error) {
-	if r.Turn == nil {
+	if r.Batch == nil {
 		s.results, err = r.Broker.Producer.Push(ctx, s.results, r.Tenant, r.Producer, s.items)
 		return s.results, err
 	}
-	s.results, err = r.Turn.PushInto(s.results, r.Tenant, r.Producer, s.items)
+	s.results, err = r.Batch.PushInto(s.results, r.Tenant, r.Producer, s.items)
 	if it := last(s.items); it != nil {
 		s.names.Queue, s.names.Partition = it.Queue, it.Partition
 	}

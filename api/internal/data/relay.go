@@ -14,7 +14,7 @@ import (
 )
 
 // Relay extends a FastPath for a follower. It collects the small pushes of one loop iteration in bundles, and
-// their exchange with the leader takes the place of the commit. A batch has bundles or a turn, never both.
+// their exchange with the leader takes the place of the commit. A batch has bundles or a commit, never both.
 //
 // Relay repeats nothing. A push that has certainly not been carried out goes back into its connection's input,
 // and the connection to fasthttp, where the dispatcher holds, repeats or refuses it like any other (CL17).
@@ -47,7 +47,7 @@ type relayedPush struct {
 // Serve adds a push to a bundle if this member follows a leader that takes them.
 func (e *Relay) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop.Next) {
 	pool := e.server.BundlePool()
-	if len(e.bundles) == 0 && (pool == nil || e.turn != nil) {
+	if len(e.bundles) == 0 && (pool == nil || e.batch != nil) {
 		return e.FastPath.Serve(c, in)
 	}
 	client, _ := c.State.(*loopClient)

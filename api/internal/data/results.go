@@ -47,4 +47,4 @@ func streamList(r *httpx.Request, status int, head, tail string, n int, result f
 
 // shouldStream reports whether n results need streamResults. The fast path never streams; its
 // requests are small.
-func shouldStream(r *httpx.Request, n int) bool { return n > StreamedItems && r.Turn == nil }
+func shouldStream(r *httpx.Request, n int) bool { return n > StreamedItems && r.Batch == nil }

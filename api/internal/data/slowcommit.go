@@ -18,13 +18,13 @@ const maxCommitWait = 50 * time.Millisecond
 
 // commit is the commit of one batch. Several goroutines may wait for it.
 type commit struct {
-	turn *broker.Turn
-	done chan struct{}
-	err  error // set before done is closed
+	batch *broker.CommitBatch
+	done  chan struct{}
+	err   error // set before done is closed
 }
 
 func (c *commit) run() {
-	c.err = c.turn.End()
+	c.err = c.batch.End()
 	close(c.done)
 }
 

@@ -39,7 +39,7 @@ func WithBundles(s *httpx.Server) fasthttp.RequestHandler {
 	}
 }
 
-// serveBundle carries out the pushes of a bundle in one turn, and waits for its commit for at most limit. It
+// serveBundle carries out the pushes of a bundle in one batch, and waits for its commit for at most limit. It
 // returns the answers, for which it uses the empty buffer dst. e belongs to no loop.
 func (e *FastPath) serveBundle(dst, bundle []byte, limit time.Duration) []byte {
 	began := e.server.Now()
@@ -81,7 +81,7 @@ func (e *FastPath) serveBundled(request transport.Forwarded) *httpx.Request {
 	}
 	e.ctx.Request.Header.SetCanonical([]byte("X-Request-Id"), request.ID)
 	e.ctx.Request.SetBodyRaw(body)
-	r.Broker, r.Turn = e.broker, e.turn
+	r.Broker, r.Batch = e.broker, e.batch
 	r.MarkForwarded()
 	func() {
 		defer r.RecoverPanic()

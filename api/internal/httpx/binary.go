@@ -56,9 +56,9 @@ func (a *Allowance) HoldBytes(total int) error {
 	switch {
 	case total > r.Server.Bodies.MaxBytes:
 		tooLarge(r)
-	case r.Turn != nil && total > min(fastInflation*len(r.Body()), transport.SmallBody):
+	case r.Batch != nil && total > min(fastInflation*len(r.Body()), transport.SmallBody):
 		r.MustWait = true
-	case r.Turn == nil && r.upload.Extend(total) != nil:
+	case r.Batch == nil && r.upload.Extend(total) != nil:
 		overBudget(r)
 	default:
 		return nil
@@ -69,7 +69,7 @@ func (a *Allowance) HoldBytes(total int) error {
 // HoldItems waits until the request may decode n items.
 func (a *Allowance) HoldItems(n int) error {
 	r := a.request
-	if r.Turn != nil {
+	if r.Batch != nil {
 		if r.MustWait = n > max(1, len(r.Body())/fastItemBytes); r.MustWait {
 			return ErrResponded
 		}

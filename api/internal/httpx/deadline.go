@@ -20,9 +20,9 @@ type sharedContext struct {
 }
 
 // For returns the context for an operation of r. A request that has spent time on waiting for a
-// leader gets one of its own, with the time that it has left. An operation within a turn never waits.
+// leader gets one of its own, with the time that it has left. An operation within a batch never waits.
 func (s *sharedDeadline) For(r *Request) context.Context {
-	if r.Turn != nil {
+	if r.Batch != nil {
 		return context.Background()
 	}
 	left := r.TimeLeft(s.d)

@@ -57,7 +57,7 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 func WithBroker(handler func(*Request)) func(*Request) {
 	return func(r *Request) {
 		switch m := r.Server.Member.Load(); {
-		case r.Turn != nil || r.LoopConn != nil: // the fast path has set the broker
+		case r.Batch != nil || r.LoopConn != nil: // the fast path has set the broker
 		case m != nil && r.Route.Is(Local):
 			r.Broker = m.Local()
 		case m != nil:
@@ -101,7 +101,7 @@ func (r *Request) serve(handler func(*Request)) {
 		r.refuseInShape(err)
 		return
 	}
-	if r.Broker != nil && (r.Turn == nil || r.Route.Audit != Audit{}) { // a Dialect makes entries without that mark
+	if r.Broker != nil && (r.Batch == nil || r.Route.Audit != Audit{}) { // a Dialect makes entries without that mark
 		r.changeAt = r.Clock().Now() - 1
 	}
 	if r.Route.Audit.Action != "" && !r.Route.Is(Steers) {
@@ -135,7 +135,7 @@ func (r *Request) authorize(level Level) bool {
 	}
 	a := r.Server.Auth
 	verify := a.Tokens.Verify
-	if r.Turn != nil || r.LoopConn != nil {
+	if r.Batch != nil || r.LoopConn != nil {
 		verify = a.Tokens.VerifyNow
 	}
 	caller, err := verify(r.authorization())

@@ -69,9 +69,9 @@ func DelayMicros(v jsonscan.Value) (micros int64, ok bool) {
 	return int64(math.Ceil(min(max(ms*1000, -limit), limit))), true
 }
 
-// ReadTerm stores the member priority or ttlSeconds. The broker checks the ranges, because only it knows whether
+// ReadOption stores the member priority or ttlSeconds. The broker checks the ranges, because only it knows whether
 // the queue ignores priorities. What is no whole number therefore becomes a value that is out of range.
-func ReadTerm(key string, v jsonscan.Value, into *produce.Terms) {
+func ReadOption(key string, v jsonscan.Value, into *produce.MessageOptions) {
 	if v.Kind == jsonscan.Null {
 		return
 	}
@@ -89,11 +89,11 @@ func ReadTerm(key string, v jsonscan.Value, into *produce.Terms) {
 // ErrNoPriorities refuses a message that would not be delivered as urgently as its sender has asked (FL35).
 var ErrNoPriorities = errors.New("must be 0 unless the queue has the option priorities")
 
-// CheckTerms returns ErrNoPriorities if a queue would ignore the priority in the terms of a message. Consecutive
+// CheckOptions returns ErrNoPriorities if a queue would ignore the priority in the options of a message. Consecutive
 // messages for one queue take the state lock only once.
-func (p Place) CheckTerms(queue string, terms produce.Terms) error {
+func (p Place) CheckOptions(queue string, options produce.MessageOptions) error {
 	r := p.request
-	if terms.Priority == 0 || r == nil || r.Broker == nil || r.prioritiesOf == queue || !r.Scope().Allows(queue) {
+	if options.Priority == 0 || r == nil || r.Broker == nil || r.prioritiesOf == queue || !r.Scope().Allows(queue) {
 		return nil
 	}
 	if !r.Broker.Producer.HasPriorities(r.Tenant, queue) {
@@ -121,8 +121,8 @@ func AppendHeaders(dst, stored []byte) []byte {
 	return dst
 }
 
-// AppendTerms appends priority and expiresAt if a message has them (FL40, FL42). createdAt is in wall time.
-func AppendTerms(dst []byte, m *segment.Message, createdAt int64) []byte {
+// AppendOptions appends priority and expiresAt if a message has them (FL40, FL42). createdAt is in wall time.
+func AppendOptions(dst []byte, m *segment.Message, createdAt int64) []byte {
 	dst = AppendPriority(dst, m.Priority)
 	if m.TTLSeconds != 0 {
 		dst = AppendTime(dst, "expiresAt", createdAt+int64(m.TTLSeconds)*state.Second, LayoutMicros)

@@ -16,7 +16,7 @@ import (
 	"queend/internal/membudget"
 )
 
-// Request is one HTTP request and its response. A handler must not block when Turn or LoopConn is set, because
+// Request is one HTTP request and its response. A handler must not block when Batch or LoopConn is set, because
 // it then runs on an event loop. The Request and every byte slice obtained from it are valid only
 // until the handler returns; strings may be kept.
 type Request struct {
@@ -49,7 +49,7 @@ type Request struct {
 
 	changeAt     int64     // the time for an audit entry, which precedes the change
 	notices      *[]notice // for warnings; nil if there is none
-	prioritiesOf string    // the queue that CheckTerms has accepted last
+	prioritiesOf string    // the queue that CheckOptions has accepted last
 
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte
@@ -63,7 +63,7 @@ type Request struct {
 	uncertain bool             // an earlier attempt may have changed something
 
 	// Used by the fast path (package data).
-	Turn       *broker.Turn
+	Batch      *broker.CommitBatch
 	LoopConn   *eventloop.Conn
 	MustWait   bool          // the handler would have to block and changed nothing; retry on a goroutine
 	Leased     bool          // a long poll claimed messages, which are released if its client has gone

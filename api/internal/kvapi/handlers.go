@@ -47,12 +47,12 @@ func run(r *httpx.Request, ops []kv.Op) (out kv.Outcome, ok bool) {
 		return out, false
 	}
 	call, audited := r.Broker.KV.Run, hasAudited(r, ops)
-	if r.Turn != nil {
+	if r.Batch != nil {
 		if audited { // its entry waits for a commit of its own
 			r.MustWait = true
 			return out, false
 		}
-		call = r.Turn.KV
+		call = r.Batch.KV
 	}
 	out, err := call(r.Server.Statements.For(r), r.Tenant, ops)
 	r.MustWait = err == engine.ErrMustWait

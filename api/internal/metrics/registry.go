@@ -190,7 +190,7 @@ func storeMetrics(s *inspect.Stats) []prometheus.Metric {
 	}
 }
 
-func jobMetrics(jobs []engine.JobStatus) (out []prometheus.Metric) {
+func jobMetrics(jobs []engine.TaskStatus) (out []prometheus.Metric) {
 	for _, j := range jobs {
 		out = append(out, jobFailures.sample(float64(j.Failures), j.Name), jobFailing.sample(oneIf(j.Error != ""), j.Name))
 	}

@@ -159,7 +159,7 @@ func (c *call) conclude(err error) {
 
 // confirm is for a frequent action that has no call of the broker to wait for, which httpx.Awaits requires.
 func (c *call) confirm() error {
-	if c.Turn != nil {
+	if c.Batch != nil {
 		return engine.ErrMustWait
 	}
 	return c.Broker.Confirm(c.ctx)

@@ -50,13 +50,13 @@ func receiveMessage(c *call) error {
 	if err != nil {
 		return err
 	}
-	if c.Turn != nil && req.Receive.Attempt != "" { // repeating a result may need the disk
+	if c.Batch != nil && req.Receive.Attempt != "" { // repeating a result may need the disk
 		return engine.ErrMustWait
 	}
 	c.RequestedWait = req.TimeoutMS * state.Millisecond
 	c.PopTimeout = time.Duration(req.TimeoutMS)*time.Millisecond + c.Server.PushTimeout
 	w := c.newReceiver(q)
-	if c.Turn == nil {
+	if c.Batch == nil {
 		res, err := c.pop(&req)
 		return w.writeAll(&req, res, err)
 	}

@@ -133,8 +133,8 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		return all, c.confirm()
 	}
 	store := c.Broker.Producer.Send
-	if c.Turn != nil {
-		store = c.Turn.Send
+	if c.Batch != nil {
+		store = c.Batch.Send
 	}
 	sent, err := store(c.ctx, &req)
 	if err != nil {

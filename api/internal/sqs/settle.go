@@ -65,8 +65,8 @@ func (c *call) settle(q queue, entries []entry, deletes bool) error {
 		return c.confirm()
 	}
 	settle := c.Broker.Consumer.Settle
-	if c.Turn != nil {
-		settle = c.Turn.Settle
+	if c.Batch != nil {
+		settle = c.Batch.Settle
 	}
 	statuses, err := settle(c.ctx, &req)
 	if err != nil {

@@ -113,7 +113,7 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 	case d.op != "schedule" && d.op != "reschedule":
 		return fmt.Errorf("op must be schedule, reschedule or cancel, got %.100q", d.op)
 	}
-	if err := d.at.CheckTerms(d.Queue, d.Terms); err != nil {
+	if err := d.at.CheckOptions(d.Queue, d.Options); err != nil {
 		return fmt.Errorf("priority %w", err)
 	}
 	return d.finishSchedule()
@@ -144,7 +144,7 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 	case "encrypted":
 		return httpx.ReadBool(key, v, &d.Encrypted)
 	case "priority", "ttlSeconds":
-		httpx.ReadTerm(key, v, &d.Terms)
+		httpx.ReadOption(key, v, &d.Options)
 	case "preset":
 		d.Jobs = httpx.IsJobsPreset(v)
 		if !d.Jobs {

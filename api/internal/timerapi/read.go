@@ -52,9 +52,9 @@ func appendTimer(dst []byte, t *timer.Info) []byte {
 	if t.Headers != nil {
 		dst = httpx.AppendRaw(dst, "headers", t.Headers)
 	}
-	dst = httpx.AppendPriority(dst, uint8(t.Terms.Priority))
-	if t.Terms.TTLSeconds != 0 {
-		dst = httpx.AppendInt(dst, "ttlSeconds", int64(t.Terms.TTLSeconds))
+	dst = httpx.AppendPriority(dst, uint8(t.Options.Priority))
+	if t.Options.TTLSeconds != 0 {
+		dst = httpx.AppendInt(dst, "ttlSeconds", int64(t.Options.TTLSeconds))
 	}
 	if t.Cron != "" {
 		dst = httpx.AppendText(httpx.AppendText(dst, "cron", t.Cron), "timeZone", cmp.Or(t.TimeZone, "UTC"))

@@ -73,7 +73,7 @@ func (s *KeyScan) walk() {
 		}
 		s.row(&row)
 	}
-	s.progressNotes()
+	s.progressAnnotations()
 	var files []queend.FileID
 	stretches := map[queend.FileID][]stretch{}
 	for p := range s.State.Partitions.All() {
@@ -100,7 +100,7 @@ func (s *KeyScan) walk() {
 
 // isHistory reports whether a partition holds the history of the metrics, in which nothing is encrypted.
 func isHistory(p *state.Partition) bool {
-	return p.Queue.Name == state.HistoryQueue && p.Queue.ShelvesOwner() == 0
+	return p.Queue.Name == state.HistoryQueue && p.Queue.OutcomeOwner() == 0
 }
 
 // stretch is the messages [from, end) of a run.

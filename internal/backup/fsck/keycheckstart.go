@@ -119,7 +119,7 @@ func (svc *KeyChecker) logFindings() {
 
 // readCold examines the beginning of each stretch in cold, and keeps those for which the bucket has failed.
 func (svc *KeyChecker) readCold(wait time.Duration) {
-	ctx, cancel := context.WithTimeout(engine.WithJob(svc.Background, engine.JobKeyCheck), wait)
+	ctx, cancel := context.WithTimeout(engine.WithTask(svc.Background, engine.TaskKeyCheck), wait)
 	defer cancel()
 	sample := svc.cold
 	messages, errs := make([][]segment.Message, len(sample)), make([]error, len(sample))
@@ -131,7 +131,7 @@ func (svc *KeyChecker) readCold(wait time.Duration) {
 	svc.cold = nil
 	for i, x := range sample {
 		for k := range messages[i] {
-			svc.LockedFor(engine.JobKeyCheck, func() { svc.scan.message(x.partition, &messages[i][k]) })
+			svc.LockedFor(engine.TaskKeyCheck, func() { svc.scan.message(x.partition, &messages[i][k]) })
 		}
 		svc.scan.noteUnread(errs[i])
 		lost := store.IsDamage(errs[i]) || errors.Is(errs[i], objstore.ErrNotFound)
@@ -148,7 +148,7 @@ func (svc *KeyChecker) fetch(ctx context.Context, x *stretch) (messages []segmen
 		return err
 	}
 	var o state.ObjectInfo
-	svc.LockedFor(engine.JobKeyCheck, func() {
+	svc.LockedFor(engine.TaskKeyCheck, func() {
 		if found := svc.State.Objects.Get(x.run.File); found != nil {
 			o = found.ObjectInfo
 		}

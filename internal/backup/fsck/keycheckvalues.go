@@ -46,17 +46,17 @@ func (s *KeyScan) row(row *state.Row) {
 	}
 }
 
-func (s *KeyScan) progressNotes() {
-	for note := range s.State.NotesFrom(state.NoteKey{Kind: state.NoteProgress}) {
+func (s *KeyScan) progressAnnotations() {
+	for annotation := range s.State.AnnotationsFrom(state.AnnotationKey{Kind: state.Progress}) {
 		if s.spent() {
 			return
 		}
-		s.charge(len(note.Value))
-		s.text(note.Value, &s.report.Doubtful, func() string { return "the progress of a job" })
+		s.charge(len(annotation.Value))
+		s.text(annotation.Value, &s.report.Doubtful, func() string { return "the progress of a job" })
 	}
 }
 
-// outcome examines a message of a shelf.
+// outcome examines a message of an outcome partition.
 func (s *KeyScan) outcome(owner *state.Queue, m *segment.Message) {
 	entry, err := outcome.Decode(m)
 	if err != nil || owner == nil {
@@ -128,8 +128,8 @@ func (s *KeyScan) message(p *state.Partition, m *segment.Message) {
 		if err == nil && s.State.TimerBodies[p.ID] > 0 { // a partition that no timer needs stays for a while
 			s.value(body.Payload, otherwise, describe)
 		}
-	case p.Queue.ShelvesOwner() != 0:
-		s.outcome(s.State.Queues[p.Queue.ShelvesOwner()], m)
+	case p.Queue.OutcomeOwner() != 0:
+		s.outcome(s.State.Queues[p.Queue.OutcomeOwner()], m)
 	case p == p.Queue.DeadLetterPartition:
 		var body deadletter.Body
 		if s.State.DeadLetters[m.ID] != nil && body.Decode(m.Payload) == nil { // so does a deleted dead letter

@@ -26,7 +26,7 @@ type pushOptions struct {
 	text          bool
 	headers       map[string]string
 	due           *command.DueTime
-	terms         *termFlags
+	options       *messageFlags
 	statusCounts  map[string]int
 	arrays        string
 	pushed        int
@@ -47,7 +47,7 @@ with 1 if a message was not stored.`)
 	p.BoolFlag(&p.text, "text", "treat payloads as text and store them as JSON strings")
 	p.StringFlag(&p.arrays, "arrays", "for arrays in the standard input: split pushes the elements, keep pushes each array whole")
 	headerFlag(p.Command, &p.headers)
-	p.due, p.terms = p.DueFlags(), newTermFlags(p.Command)
+	p.due, p.options = p.DueFlags(), newMessageFlags(p.Command)
 	return p.Action(1, math.MaxInt, p.run)
 }
 
@@ -66,20 +66,20 @@ func headerFlag(cmd *command.Command, headers *map[string]string) {
 	})
 }
 
-// termFlags holds -priority and -ttl.
-type termFlags struct {
+// messageFlags holds -priority and -ttl.
+type messageFlags struct {
 	cmd           *command.Command
 	priority, ttl int
 }
 
-func newTermFlags(cmd *command.Command) *termFlags {
-	f := &termFlags{cmd: cmd}
+func newMessageFlags(cmd *command.Command) *messageFlags {
+	f := &messageFlags{cmd: cmd}
 	cmd.IntFlag(&f.priority, "priority", "from 0 to 9, the most urgent; the queue needs the option priorities")
 	cmd.SecondsFlag(&f.ttl, "ttl", "do not deliver a message that has waited this many seconds, or this `SPAN`")
 	return f
 }
 
-func (f *termFlags) check() error {
+func (f *messageFlags) check() error {
 	err := command.InRange("priority", f.priority, 0, state.MaxPriority)
 	if err == nil && f.cmd.Spec.IsSet("ttl") {
 		err = command.InRange("ttl", f.ttl, 1, state.MaxTTLSeconds)
@@ -110,7 +110,7 @@ func (p *pushOptions) check() error {
 		return errors.New("-arrays is for JSON in the standard input, not for -text or arguments")
 	}
 	return cmp.Or(checkUTF8(p.Console, p.Args[1:]), command.OneOf("arrays", p.arrays, "split", "keep"),
-		p.due.Check(), p.terms.check())
+		p.due.Check(), p.options.check())
 }
 
 // checkUTF8 checks the words of the command line, except payloads, which have their own check.
@@ -159,7 +159,7 @@ func (p *pushOptions) pushAll() error {
 func (p *pushOptions) item(payload []byte, n int) (item client.Item, err error) {
 	item = client.Item{Queue: p.Arg(0), Partition: p.partition, Headers: p.headers, TransactionID: p.id, Payload: payload}
 	item.DelayMs, item.DeliverAt = int64(math.Ceil(float64(p.due.Delay)/float64(time.Millisecond))), p.due.At
-	item.Priority, item.TTLSeconds = p.terms.priority, p.terms.ttl
+	item.Priority, item.TTLSeconds = p.options.priority, p.options.ttl
 	if p.id != "" && len(p.Args) != 2 {
 		item.TransactionID = fmt.Sprintf("%s-%d", p.id, n)
 	}

@@ -199,7 +199,7 @@ func timerScheduleCommand(c *command.Console) *cli.Command {
 With -cron, the other two postpone the start. A pending timer of the same QUEUE and
 KEY is replaced.`+command.ValueHelp("PAYLOAD"))
 	var op client.TimerOp
-	due, terms := r.DueFlags(), newTermFlags(r.Command)
+	due, options := r.DueFlags(), newMessageFlags(r.Command)
 	r.StringFlag(&op.Cron, "cron", "repeat by this crontab `EXPRESSION`, such as '0 9 * * MON-FRI' or @hourly")
 	r.StringFlag(&op.TimeZone, "zone", "time `ZONE` of -cron, such as Europe/Rome (default: UTC)")
 	r.StringFlag(&op.Partition, "partition", "partition to push to (default: Default)")
@@ -207,7 +207,7 @@ KEY is replaced.`+command.ValueHelp("PAYLOAD"))
 	headerFlag(r.Command, &op.Headers)
 	readPayload := r.ValueFlag("PAYLOAD")
 	return r.Action(3, 3, func() int {
-		err := cmp.Or(due.Check(), terms.check(), r.NotEmpty("cron", "zone", "partition", "id"), checkUTF8(c, nil))
+		err := cmp.Or(due.Check(), options.check(), r.NotEmpty("cron", "zone", "partition", "id"), checkUTF8(c, nil))
 		if op.Cron == "" && *due == (command.DueTime{}) {
 			err = errors.New("give -delay, -at or -cron")
 		} else if op.Cron == "" && op.TimeZone != "" {
@@ -220,7 +220,7 @@ KEY is replaced.`+command.ValueHelp("PAYLOAD"))
 			return r.Failed(err)
 		}
 		op.Queue, op.Key, op.TransactionID = r.Arg(0), r.Arg(1), cmp.Or(op.TransactionID, rand.Text())
-		op.Delay, op.At, op.Priority, op.TTLSeconds = due.Delay, due.At, terms.priority, terms.ttl
+		op.Delay, op.At, op.Priority, op.TTLSeconds = due.Delay, due.At, options.priority, options.ttl
 		results, err := r.SendTimers(op)
 		if err != nil {
 			return r.Failed(err)

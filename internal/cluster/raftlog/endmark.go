@@ -67,11 +67,11 @@ func decodeEndMark(data []byte) (EndMark, error) {
 }
 
 // Whole reports whether the log is known to have every entry that it has ever confirmed: KeepEndMark has
-// found proof of that, or Vouch has been called.
+// found proof of that, or KeepProof has been called.
 func (l *Log) Whole() bool { return l.whole.Load() }
 
-// Vouch declares the log whole, and keeps proof of that from now on. It must follow KeepEndMark.
-func (l *Log) Vouch() error {
+// KeepProof declares the log whole, and keeps proof of that from now on. It must follow KeepEndMark.
+func (l *Log) KeepProof() error {
 	l.appending.Lock()
 	defer l.appending.Unlock()
 	l.whole.Store(true)

@@ -28,7 +28,7 @@ func marked(t *testing.T) (placed, *Log) {
 	c := placed{created(t, Base{}), Machine{Boot: "first", Now: time.Now, ChangedAt: platform.ChangedAt}}
 	l := c.open(t)
 	assert.Assert(t, !l.Whole())
-	assert.NilError(t, l.Vouch())
+	assert.NilError(t, l.KeepProof())
 	assert.NilError(t, l.Append(run(1, 3, 1), 0))
 	return c, l
 }

@@ -86,7 +86,7 @@ func (r *cutRig) script(writer log.Writer) []promise {
 		vote(1),
 		vote(2),
 		{open, func(p *promised) { p.open = true }},
-		{func() error { return r.log.Vouch() }, func(*promised) {}},
+		{func() error { return r.log.KeepProof() }, func(*promised) {}},
 		add(1, 40, 1), // fills a file
 		add(41, 42, 2),
 		add(43, 42, 3), // only the commit index

@@ -104,7 +104,7 @@ func (l *Log) encode(s slot, entries []*raftpb.Entry, commit uint64) (err error)
 
 // write makes the records in buf durable and notes their positions in slots, which follow before.
 func (l *Log) write(before slot) error {
-	l.wal.BeginTurn()
+	l.wal.BeginCommitBatch()
 	if len(l.slots) == 0 {
 		l.wal.Append(l.buf)
 	}

@@ -8,7 +8,7 @@ import (
 // A message in a pushed event or a spool record:
 //
 //	| flags u8 | id 16 | [txn: length, bytes] | [trace 16] | [producer: length, bytes]
-//	| [headers: length, bytes] | [terms: priority u8, lifetime] | payload: length, bytes |
+//	| [headers: length, bytes] | [options: priority u8, lifetime] | payload: length, bytes |
 //
 // A part in brackets is present if its flag is set. Without flagTxn, the transaction id is the
 // text of the message id. Flags are stored on disk, so never reuse one.
@@ -18,17 +18,17 @@ const (
 	flagProducer
 	flagHeaders
 	flagEncrypted
-	flagTerms // needs data format 5
+	flagOptions // since data format 5
 )
 
-// TermsBytes bounds the encoded size of the terms of a message, which are its priority and its lifetime.
-const TermsBytes = 6
+// OptionsBytes bounds the encoded size of the options of a message, which are its priority and its lifetime.
+const OptionsBytes = 6
 
-// HasTerms reports whether a message has a priority or a lifetime.
-func HasTerms(m *segment.Message) bool { return m.Priority != 0 || m.TTLSeconds != 0 }
+// HasOptions reports whether a message has a priority or a lifetime.
+func HasOptions(m *segment.Message) bool { return m.Priority != 0 || m.TTLSeconds != 0 }
 
-// NextHasTerms is HasTerms for the next message of a decoder.
-func NextHasTerms(d *Decoder) bool { return len(d.Buf) > 0 && d.Buf[0]&flagTerms != 0 }
+// NextHasOptions is HasOptions for the next message of a decoder.
+func NextHasOptions(d *Decoder) bool { return len(d.Buf) > 0 && d.Buf[0]&flagOptions != 0 }
 
 // AppendMessage encodes m without its offset and time.
 func AppendMessage(e *Encoder, m *segment.Message) {
@@ -52,8 +52,8 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 		flags |= flagHeaders
 		e.bytes(m.Headers)
 	}
-	if HasTerms(m) {
-		flags |= flagTerms
+	if HasOptions(m) {
+		flags |= flagOptions
 		e.Byte(m.Priority)
 		e.Uint(uint64(m.TTLSeconds))
 	}
@@ -64,7 +64,7 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 	e.Buf[at] = flags
 }
 
-// MessageBytes returns how much AppendMessage appends, counting terms as TermsBytes.
+// MessageBytes returns how much AppendMessage appends, counting options as OptionsBytes.
 func MessageBytes(m *segment.Message) int {
 	n := MessageHead + FramedBytes(m.Payload)
 	if !isDefaultTxn(m.ID, m.TxnID) {
@@ -79,8 +79,8 @@ func MessageBytes(m *segment.Message) int {
 	if m.Headers != nil {
 		n += FramedBytes(m.Headers)
 	}
-	if HasTerms(m) {
-		n += TermsBytes
+	if HasOptions(m) {
+		n += OptionsBytes
 	}
 	return n
 }
@@ -112,7 +112,7 @@ func ReadMessage(d *Decoder, m *segment.Message) {
 	if flags&flagHeaders != 0 {
 		m.Headers = d.bytes()
 	}
-	if flags&flagTerms != 0 {
+	if flags&flagOptions != 0 {
 		m.Priority, m.TTLSeconds = d.Byte(), uint32(d.Uint())
 	}
 	m.Encrypted = flags&flagEncrypted != 0
@@ -126,12 +126,12 @@ func SkipMessage(d *Decoder) []byte {
 		d.Buf = before[n:]
 		return before[:n:n]
 	}
-	ReadTerms(d)
+	ReadOptions(d)
 	return d.Since(before)
 }
 
-// ReadTerms returns the terms of the next message and moves past it.
-func ReadTerms(d *Decoder) (priority uint8, ttlSeconds uint32) {
+// ReadOptions returns the options of the next message and moves past it.
+func ReadOptions(d *Decoder) (priority uint8, ttlSeconds uint32) {
 	flags := d.Byte()
 	d.ID()
 	if flags&flagTxn != 0 {
@@ -146,7 +146,7 @@ func ReadTerms(d *Decoder) (priority uint8, ttlSeconds uint32) {
 	if flags&flagHeaders != 0 {
 		d.bytes()
 	}
-	if flags&flagTerms != 0 {
+	if flags&flagOptions != 0 {
 		priority, ttlSeconds = d.Byte(), uint32(d.Uint())
 	}
 	d.bytes()

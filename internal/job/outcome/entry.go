@@ -3,11 +3,11 @@
 //
 // A cursor only shows that a message is done. Whatever ends a job in an unusual way therefore adds an [Entry] to the
 // record that moves the cursor. A job that simply completes gets none, so the absence of an entry proves success, but
-// only for messages whose entries cannot be missing ([Reader.Vouches]).
+// only for messages whose entries cannot be missing ([Reader.HasFullHistory]).
 //
-// An entry is a message in a hidden queue (state.ShelvesKey), with the job's id as its transaction id. It is thereby
-// flushed, indexed, replicated, backed up and trimmed by the code for messages, and takes no memory of its own. Each
-// kind has a shelf for each group, so counting and listing need no search.
+// An entry is a message in a hidden queue (state.OutcomeQueueKey), with the job's id as its transaction id. It is
+// thereby flushed, indexed, replicated, backed up and trimmed by the code for messages, and takes no memory of its own.
+// Each kind has an outcome partition for each group, so counting and listing need no search.
 package outcome
 
 import (
@@ -39,19 +39,19 @@ const (
 	Unknown  // the cursor was moved for a reason that says nothing about the job
 )
 
-// shelves names the content of the shelf for each kind that concerns one job. The names are on disk.
-var shelves = [...]string{
+// contents names the content of the outcome partition for each kind that concerns one job. The names are on disk.
+var contents = [...]string{
 	Completed: "completed", Filed: "filed", Dropped: "dropped", Expired: "expired", Cancelled: "cancelled",
-	Replayed: state.LinkShelf, Progress: "progress",
+	Replayed: state.LinkContent, Progress: "progress",
 }
 
-// The other shelves. Of all but the first only the time of the newest entry matters.
+// The other outcome partitions. Of all but the first only the time of the newest entry matters.
 const (
-	rangeShelf    = "ranges"
-	doubtShelf    = "doubts"
-	positionShelf = "positions"
-	leapShelf     = "leaps"
-	raiseShelf    = "raises"
+	rangeContent          = "ranges"
+	gapContent            = "doubts"
+	positionContent       = "positions"
+	leapContent           = "leaps"
+	raiseOutcomePartition = "raises"
 )
 
 // Job names a message.
@@ -98,7 +98,7 @@ type Entry struct {
 
 	// Decode sets these.
 	Group    queend.GroupID // 0: all
-	Stored   queend.Offset  // in its shelf
+	Stored   queend.Offset  // in its outcome partition
 	StoredAt int64
 }
 
@@ -147,7 +147,7 @@ func (j *Job) encode(e *codec.Encoder) {
 
 func decodeJob(d *codec.Decoder) Job { return Job{d.Text(), []byte(d.Text()), decodeAddress(d)} }
 
-// Decode reads a message of a shelf. The entry aliases it.
+// Decode reads a message of an outcome partition. The entry aliases it.
 func Decode(m *segment.Message) (x Entry, err error) {
 	d := codec.Decoder{Buf: m.Payload}
 	if version := d.Byte(); d.Err == nil && version != entryVersion {

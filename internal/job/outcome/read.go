@@ -26,33 +26,33 @@ func (r *Reader) Needs(ready bool) bool {
 	return ready
 }
 
-func shelfOf(s *state.State, g *state.Group, content string) *state.Partition {
-	if hidden := s.ShelvesOf(g.Queue); hidden != nil {
-		return s.Partition(hidden, state.ShelfName(content, g.Name))
+func outcomePartitionOf(s *state.State, g *state.Group, content string) *state.Partition {
+	if hidden := s.OutcomeQueueOf(g.Queue); hidden != nil {
+		return s.Partition(hidden, state.OutcomePartitionName(content, g.Name))
 	}
 	return nil
 }
 
-// Shelf returns the partition with a group's entries of a kind, or nil.
-func Shelf(s *state.State, g *state.Group, kind Kind) *state.Partition {
-	return shelfOf(s, g, shelves[kind])
+// Partition returns the partition with a group's entries of a kind, or nil.
+func Partition(s *state.State, g *state.Group, kind Kind) *state.Partition {
+	return outcomePartitionOf(s, g, contents[kind])
 }
 
-// HoldsJobs reports whether the entries of a shelf concern one job each.
-func HoldsJobs(shelf *state.Partition) bool {
-	content, _ := state.SplitShelfName(shelf.Name)
-	return slices.Contains(shelves[:], content)
+// HoldsJobs reports whether the entries of an outcome partition concern one job each.
+func HoldsJobs(outcomePartition *state.Partition) bool {
+	content, _ := state.SplitOutcomePartitionName(outcomePartition.Name)
+	return slices.Contains(contents[:], content)
 }
 
 // HasRanges reports whether a group has entries for ranges.
 func HasRanges(s *state.State, g *state.Group) bool {
-	shelf := shelfOf(s, g, rangeShelf)
-	return shelf != nil && !shelf.Empty()
+	outcomePartition := outcomePartitionOf(s, g, rangeContent)
+	return outcomePartition != nil && !outcomePartition.Empty()
 }
 
-// At returns the entry at an offset of a shelf. Its Kind is 0 if it has been removed.
-func (r *Reader) At(shelf *state.Partition, off queend.Offset) Entry {
-	m, found, ready := r.Messages.Get(shelf, off)
+// At returns the entry at an offset of an outcome partition. Its Kind is 0 if it has been removed.
+func (r *Reader) At(outcomePartition *state.Partition, off queend.Offset) Entry {
+	m, found, ready := r.Messages.Get(outcomePartition, off)
 	if !r.Needs(ready) || !found {
 		return Entry{}
 	}
@@ -66,17 +66,17 @@ const maxExamined = 32
 
 // last returns the newest entry with a key that was stored after a time and passes a test. Its Kind is 0 if there is
 // none, and Unknown if the search has given up.
-func (r *Reader) last(shelf *state.Partition, key []byte, after int64, keep func(*Entry) bool) Entry {
-	if shelf == nil || shelf.LastPush <= after {
+func (r *Reader) last(outcomePartition *state.Partition, key []byte, after int64, keep func(*Entry) bool) Entry {
+	if outcomePartition == nil || outcomePartition.LastPush <= after {
 		return Entry{}
 	}
-	hi := shelf.End - 1
+	hi := outcomePartition.End - 1
 	for range maxExamined {
-		m, ready := r.Lookup.FindLast(shelf, key, r.Now, shelf.Start, hi)
+		m, ready := r.Lookup.FindLast(outcomePartition, key, r.Now, outcomePartition.Start, hi)
 		if !r.Needs(ready) || !m.Found {
 			return Entry{}
 		}
-		entry := r.At(shelf, m.Offset)
+		entry := r.At(outcomePartition, m.Offset)
 		if entry.StoredAt <= after {
 			return Entry{}
 		}
@@ -91,7 +91,7 @@ func (r *Reader) last(shelf *state.Partition, key []byte, after int64, keep func
 // Find returns a group's newest entry of a kind for a message, which was pushed at a time, or 0 if that is not known.
 func (r *Reader) Find(g *state.Group, kind Kind, job Job, pushed int64) Entry {
 	isAbout := func(x *Entry) bool { return x.At == job.At }
-	return r.last(Shelf(r.State, g, kind), job.key(), pushed-1, isAbout)
+	return r.last(Partition(r.State, g, kind), job.key(), pushed-1, isAbout)
 }
 
 // endings are the kinds that say how a job has ended.
@@ -99,13 +99,13 @@ var endings = [...]Kind{Completed, Filed, Dropped, Expired, Cancelled, Replayed}
 
 // Newest returns the last entry that ends a job with an id, whichever message that was, if it came after a time.
 func (r *Reader) Newest(g *state.Group, job Job, after int64) (newest Entry) {
-	if r.State.ShelvesOf(g.Queue) == nil {
+	if r.State.OutcomeQueueOf(g.Queue) == nil {
 		return newest
 	}
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
 		for _, kind := range endings {
 			isOwn := func(x *Entry) bool { return x.Group == owner.ID }
-			newest = later(newest, r.last(Shelf(r.State, owner, kind), job.key(), after, isOwn))
+			newest = later(newest, r.last(Partition(r.State, owner, kind), job.key(), after, isOwn))
 		}
 	}
 	return newest
@@ -113,7 +113,7 @@ func (r *Reader) Newest(g *state.Group, job Job, after int64) (newest Entry) {
 
 // Ending returns the last entry about the end of a message for a group. pushed is as for Find.
 func (r *Reader) Ending(g *state.Group, job Job, pushed int64) (last Entry) {
-	if r.State.ShelvesOf(g.Queue) == nil {
+	if r.State.OutcomeQueueOf(g.Queue) == nil {
 		return last
 	}
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
@@ -152,14 +152,14 @@ func (r *Reader) rangeOf(g *state.Group, at state.Address) (last Entry) {
 	if at == Nowhere || !HasRanges(r.State, g) {
 		return last
 	}
-	shelf := shelfOf(r.State, g, rangeShelf)
+	outcomePartition := outcomePartitionOf(r.State, g, rangeContent)
 	covers := func(x *Entry) bool { return x.Group == g.ID && x.At.Offset <= at.Offset && at.Offset < x.End }
 	highest := levels - 1
 	if p := r.State.Partitions.Peek(at.Partition); p != nil {
 		highest = levelOf(max(p.End, 1))
 	}
 	for level := range highest + 1 {
-		last = later(last, r.last(shelf, blockKey(at.Partition, at.Offset, level), 0, covers))
+		last = later(last, r.last(outcomePartition, blockKey(at.Partition, at.Offset, level), 0, covers))
 	}
 	return last
 }
@@ -171,55 +171,55 @@ func later(a, b Entry) Entry {
 	return a
 }
 
-// Vouches reports whether a group would still have an entry for a message that was pushed at a time, if that had ended
-// in an unusual way.
-func (r *Reader) Vouches(g *state.Group, pushed int64) bool {
+// HasFullHistory reports whether a group would still have an entry for a message that was pushed at a time, if that had
+// ended in an unusual way.
+func (r *Reader) HasFullHistory(g *state.Group, pushed int64) bool {
 	if since := r.State.OutcomesSince; since == 0 || pushed < since {
 		return false
 	}
-	if r.State.ShelvesOf(g.Queue) == nil {
+	if r.State.OutcomeQueueOf(g.Queue) == nil {
 		return true
 	}
 	all := AllGroups(g.Queue)
-	positioned := r.lastMark(g, positionShelf)
+	positioned := r.lastMark(g, positionContent)
 	nearPosition := positioned != 0 && pushed <= positioned+positionPeriod
-	if nearPosition || pushed <= r.lastMark(g, doubtShelf) || r.lastMark(g, leapShelf) >= max(g.Created, 1) {
+	if nearPosition || pushed <= r.lastMark(g, gapContent) || r.lastMark(g, leapContent) >= max(g.Created, 1) {
 		return false
 	}
-	if pushed > max(r.Now-g.Queue.Options.ResultRetention(), r.lastMark(all, raiseShelf)) {
+	if pushed > max(r.Now-g.Queue.Options.ResultRetention(), r.lastMark(all, raiseOutcomePartition)) {
 		return true
 	}
 	for _, owner := range [...]*state.Group{g, all} {
 		for _, kind := range endings[1:] { // a job whose result is gone has still completed
-			if pushed <= r.trimmedUntil(Shelf(r.State, owner, kind)) {
+			if pushed <= r.trimmedUntil(Partition(r.State, owner, kind)) {
 				return false
 			}
 		}
 	}
-	return pushed > r.trimmedUntil(shelfOf(r.State, g, rangeShelf))
+	return pushed > r.trimmedUntil(outcomePartitionOf(r.State, g, rangeContent))
 }
 
-// WasDoubted reports whether a group has had a Doubt of any kind.
-func (r *Reader) WasDoubted(g *state.Group) bool {
-	return max(r.lastMark(g, doubtShelf), r.lastMark(g, positionShelf)) != 0
+// HadGap reports whether a group has had a MarkGap of any kind.
+func (r *Reader) HadGap(g *state.Group) bool {
+	return max(r.lastMark(g, gapContent), r.lastMark(g, positionContent)) != 0
 }
 
 func (r *Reader) lastMark(g *state.Group, content string) int64 {
-	if shelf := shelfOf(r.State, g, content); shelf != nil {
-		return shelf.LastPush
+	if outcomePartition := outcomePartitionOf(r.State, g, content); outcomePartition != nil {
+		return outcomePartition.LastPush
 	}
 	return 0
 }
 
-// trimmedUntil returns a time that no removed entry of a shelf exceeds.
-func (r *Reader) trimmedUntil(shelf *state.Partition) int64 {
+// trimmedUntil returns a time that no removed entry of an outcome partition exceeds.
+func (r *Reader) trimmedUntil(outcomePartition *state.Partition) int64 {
 	switch {
-	case shelf == nil || shelf.Start == 0:
+	case outcomePartition == nil || outcomePartition.Start == 0:
 		return 0
-	case shelf.Empty():
-		return shelf.LastPush
+	case outcomePartition.Empty():
+		return outcomePartition.LastPush
 	}
-	first, ready := r.Lookup.TimeAt(shelf, shelf.Start)
+	first, ready := r.Lookup.TimeAt(outcomePartition, outcomePartition.Start)
 	r.Needs(ready)
 	return first
 }

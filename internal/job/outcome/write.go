@@ -31,7 +31,7 @@ func (w Writer) Add(entries ...Entry) {
 		for n < len(entries) && entries[n].Kind == entries[0].Kind {
 			n++
 		}
-		w.push(shelves[entries[0].Kind], entries[:n], (*Entry).key)
+		w.push(contents[entries[0].Kind], entries[:n], (*Entry).key)
 		entries = entries[n:]
 	}
 }
@@ -45,9 +45,9 @@ func (w Writer) AddRange(kind Kind, p queend.PartitionID, from, end queend.Offse
 	entry := []Entry{{Kind: kind, Job: Job{At: state.Address{Partition: p, Offset: from}}, End: end}}
 	level := levelOf(end - from)
 	first, last := blockKey(p, from, level), blockKey(p, end-1, level)
-	w.push(rangeShelf, entry, func(*Entry) []byte { return first })
+	w.push(rangeContent, entry, func(*Entry) []byte { return first })
 	if !bytes.Equal(first, last) {
-		w.push(rangeShelf, entry, func(*Entry) []byte { return last })
+		w.push(rangeContent, entry, func(*Entry) []byte { return last })
 	}
 }
 
@@ -80,11 +80,11 @@ const maxCancelBytes = 4 << 20
 // a range in the same record. It returns end, or the first message for which the record has no room.
 func (w Writer) AddCancelled(p *state.Partition, pos delivery.Position, from, end queend.Offset) queend.Offset {
 	for {
-		note, found := w.engine.State.FirstCancel(p, w.group, from, end)
+		annotation, found := w.engine.State.FirstCancel(p, w.group, from, end)
 		if !found {
 			return end
 		}
-		off := note.At.Offset
+		off := annotation.At.Offset
 		switch first, after := pos.NextPending(w.group, p, off); {
 		case first >= after:
 			return end
@@ -93,7 +93,7 @@ func (w Writer) AddCancelled(p *state.Partition, pos delivery.Position, from, en
 		case w.rec.Size() > maxCancelBytes:
 			return off
 		default:
-			w.Add(CancelledBy(&note, p, new(pos.Standing(p, off))))
+			w.Add(CancelledBy(&annotation, p, new(pos.Standing(p, off))))
 			from = off + 1
 		}
 	}
@@ -106,55 +106,57 @@ func (w Writer) AddMove(p *state.Partition, pos delivery.Position, target queend
 	w.AddRange(Reopened, p.ID, target, min(pos.DoneEnd(), p.End))
 }
 
-// Doubt notes that the outcome of a message without an entry can no longer be derived, if it was pushed until now.
-func (w Writer) Doubt() { w.mark(doubtShelf) }
+// MarkGap notes that the outcome of a message without an entry can no longer be derived, if it was pushed until now.
+func (w Writer) MarkGap() { w.mark(gapContent) }
 
 // positionPeriod is how far ahead the doubt of a position reaches, so that most positions add no entry.
 const positionPeriod = state.Hour
 
-// DoubtPosition is Doubt for a client that moves its own cursors.
-func (w Writer) DoubtPosition() {
-	shelf := shelfOf(w.engine.State, w.group, positionShelf)
-	isRecent := shelf != nil && w.rec.Timestamp <= shelf.LastPush+positionPeriod
-	slots := w.rec.ShelfSlots[w.group.Queue.ID]
-	isPlanned := slots != nil && slots.Next[state.ShelfName(positionShelf, w.group.Name)] != nil
+// MarkPositionGap is MarkGap for a client that moves its own cursors.
+func (w Writer) MarkPositionGap() {
+	outcomePartition := outcomePartitionOf(w.engine.State, w.group, positionContent)
+	isRecent := outcomePartition != nil && w.rec.Timestamp <= outcomePartition.LastPush+positionPeriod
+	slots := w.rec.OutcomeSlots[w.group.Queue.ID]
+	isPlanned := slots != nil && slots.Next[state.OutcomePartitionName(positionContent, w.group.Name)] != nil
 	if !isRecent && !isPlanned {
-		w.mark(positionShelf)
+		w.mark(positionContent)
 	}
 }
 
-// DoubtForever is Doubt for a position beyond the end of a partition, which passes messages whenever they are pushed.
-func (w Writer) DoubtForever() {
-	if shelf := shelfOf(w.engine.State, w.group, leapShelf); shelf == nil || shelf.LastPush < w.group.Created {
-		w.mark(leapShelf)
+// MarkEndlessGap is MarkGap for a position beyond the end of a partition, which passes messages whenever they are
+// pushed.
+func (w Writer) MarkEndlessGap() {
+	if outcomePartition := outcomePartitionOf(w.engine.State, w.group, leapContent); outcomePartition == nil ||
+		outcomePartition.LastPush < w.group.Created {
+		w.mark(leapContent)
 	}
 }
 
 // FollowOptions gives the outcomes of a queue the retention of its new options.
 func FollowOptions(e *engine.Engine, rec *state.Record, q *state.Queue, o *state.Options) {
-	hidden := e.State.ShelvesOf(q)
-	if hidden == nil || hidden.Options == shelfOptions(o) {
+	hidden := e.State.OutcomeQueueOf(q)
+	if hidden == nil || hidden.Options == outcomeQueueOptions(o) {
 		return
 	}
 	ev := hidden.Event()
-	ev.Options = shelfOptions(o)
+	ev.Options = outcomeQueueOptions(o)
 	rec.Add(ev)
 	if o.ResultRetention() > q.Options.ResultRetention() {
-		For(e, rec, AllGroups(q)).mark(raiseShelf)
+		For(e, rec, AllGroups(q)).mark(raiseOutcomePartition)
 	}
 }
 
-// shelfOptions make retention trim the shelves, and the dedup index cover them.
-func shelfOptions(o *state.Options) state.Options {
+// outcomeQueueOptions make retention trim the outcome partitions, and the dedup index cover them.
+func outcomeQueueOptions(o *state.Options) state.Options {
 	seconds := o.ResultRetention() / state.Second
 	return state.Options{MaxWaitTimeSeconds: seconds, DedupWindowSeconds: seconds}
 }
 
 func (w Writer) mark(content string) { w.push(content, []Entry{{Kind: Unknown}}, (*Entry).key) }
 
-// push appends entries to a shelf in one event.
+// push appends entries to an outcome partition in one event.
 func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
-	slot := w.nextSlot(state.ShelfName(content, w.group.Name))
+	slot := w.nextSlot(state.OutcomePartitionName(content, w.group.Name))
 	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, len(entries))
 	var body codec.Encoder
 	for i := range entries {
@@ -165,19 +167,20 @@ func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
 	slot.Offset += queend.Offset(len(entries))
 }
 
-// nextSlot returns where the record's next entry of a shelf goes. It creates the queue and the shelf on first use.
+// nextSlot returns where the record's next entry of an outcome partition goes. It creates the queue and the outcome
+// partition on first use.
 func (w Writer) nextSlot(name string) *state.Address {
-	hidden := w.engine.State.ShelvesOf(w.group.Queue)
+	hidden := w.engine.State.OutcomeQueueOf(w.group.Queue)
 	slots := w.slots(hidden)
 	if slot := slots.Next[name]; slot != nil {
 		return slot
 	}
-	var shelf *state.Partition
+	var outcomePartition *state.Partition
 	if hidden != nil {
-		shelf = w.engine.State.Partition(hidden, name)
+		outcomePartition = w.engine.State.Partition(hidden, name)
 	}
-	if shelf != nil {
-		slots.Next[name] = &state.Address{Partition: shelf.ID, Offset: shelf.End}
+	if outcomePartition != nil {
+		slots.Next[name] = &state.Address{Partition: outcomePartition.ID, Offset: outcomePartition.End}
 	} else {
 		ev := w.engine.NewPartition(w.rec, slots.Queue, name)
 		w.rec.Add(ev)
@@ -186,25 +189,25 @@ func (w Writer) nextSlot(name string) *state.Address {
 	return slots.Next[name]
 }
 
-func (w Writer) slots(hidden *state.Queue) *state.ShelfSlots {
+func (w Writer) slots(hidden *state.Queue) *state.OutcomeSlots {
 	owner := w.group.Queue
-	if slots := w.rec.ShelfSlots[owner.ID]; slots != nil {
+	if slots := w.rec.OutcomeSlots[owner.ID]; slots != nil {
 		return slots
 	}
-	slots := &state.ShelfSlots{Next: map[string]*state.Address{}}
+	slots := &state.OutcomeSlots{Next: map[string]*state.Address{}}
 	if hidden != nil {
 		slots.Queue = hidden.ID
 	} else {
-		key := state.ShelvesKey(owner.ID)
+		key := state.OutcomeQueueKey(owner.ID)
 		ev := w.engine.AddQueue(w.rec, key.Tenant, key.Name)
-		ev.Namespace, ev.Task, ev.Options = "", "", shelfOptions(&owner.Options)
+		ev.Namespace, ev.Task, ev.Options = "", "", outcomeQueueOptions(&owner.Options)
 		w.rec.Add(ev)
 		slots.Queue = ev.ID
 	}
-	if w.rec.ShelfSlots == nil {
-		w.rec.ShelfSlots = map[queend.QueueID]*state.ShelfSlots{}
+	if w.rec.OutcomeSlots == nil {
+		w.rec.OutcomeSlots = map[queend.QueueID]*state.OutcomeSlots{}
 	}
-	w.rec.ShelfSlots[owner.ID] = slots
+	w.rec.OutcomeSlots[owner.ID] = slots
 	return slots
 }
 
@@ -216,7 +219,7 @@ func Ended(kind Kind, p *state.Partition, off queend.Offset, id []byte, job *sta
 	}
 }
 
-// CancelledBy is Ended for the job of a note.
-func CancelledBy(note *state.Note, p *state.Partition, job *state.JobState) Entry {
-	return Ended(Cancelled, p, note.At.Offset, []byte(note.TxnID), job)
+// CancelledBy is Ended for the job of an annotation.
+func CancelledBy(annotation *state.JobAnnotation, p *state.Partition, job *state.JobState) Entry {
+	return Ended(Cancelled, p, annotation.At.Offset, []byte(annotation.TxnID), job)
 }

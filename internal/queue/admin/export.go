@@ -18,8 +18,8 @@ type Completions struct {
 	Start     queend.Offset      // the first retained message
 	Groups    []GroupCompletions // by name
 	Reserved  []state.Reservation
-	Cancelled []state.NoteKey  // the messages that are cancelled for a group, or for all
-	Pauses    map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
+	Cancelled []state.AnnotationKey // the messages that are cancelled for a group, or for all
+	Pauses    map[string]int64      // the seconds left for each paused group of the queue; 0: until it is resumed
 
 	// More, unless it is 0, is the offset from which the completed and cancelled jobs need another call.
 	More queend.Offset
@@ -75,15 +75,17 @@ func (svc *Service) Completions(
 // addCancels fills Cancelled from an offset on. If they are too many, it sets More.
 func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend.Offset) {
 	at := state.Address{Partition: p.ID, Offset: max(from, p.Start)}
-	for note := range s.NotesFrom(state.NoteKey{Kind: state.NoteCancel, Queue: p.Queue.ID, At: at}) {
-		if note.At.Partition != p.ID {
+	for annotation := range s.AnnotationsFrom(state.AnnotationKey{
+		Kind: state.Cancellation, Queue: p.Queue.ID, At: at,
+	}) {
+		if annotation.At.Partition != p.ID {
 			return
 		}
-		if len(c.Cancelled) >= maxExportedSpans && note.At != at {
-			c.More = note.At.Offset
+		if len(c.Cancelled) >= maxExportedSpans && annotation.At != at {
+			c.More = annotation.At.Offset
 			return
 		}
-		c.Cancelled, at = append(c.Cancelled, note.NoteKey), note.At
+		c.Cancelled, at = append(c.Cancelled, annotation.AnnotationKey), annotation.At
 	}
 }
 

@@ -183,12 +183,12 @@ func (svc *Service) ForgetEndedPauses() {
 		return
 	}
 	var due []*state.Flow
-	svc.LockedFor(engine.JobSweep, func() {
+	svc.LockedFor(engine.TaskSweep, func() {
 		now := svc.Now()
 		due = svc.flowsWhere(func(f *state.Flow) bool { return len(f.EndedPauses(now, 1)) > 0 })
 	})
 	for _, f := range due {
-		svc.LockedFor(engine.JobSweep, func() { svc.forgetEndedPauses(f) })
+		svc.LockedFor(engine.TaskSweep, func() { svc.forgetEndedPauses(f) })
 	}
 }
 

@@ -122,7 +122,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 			if err != nil {
 				return
 			}
-			outcome.For(svc.Engine, rec, g).Doubt() // of where the group has started
+			outcome.For(svc.Engine, rec, g).MarkGap() // of where the group has started
 		}
 		for _, l := range svc.State.Labels {
 			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {

@@ -264,8 +264,10 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 	q := x.svc.State.Queue(x.in.Tenant, m.Queue)
 	for i := 0; i < len(m.Cancelled) && q != nil; i++ {
 		at := state.Address{Partition: partition, Offset: res.Offset}
-		key := state.NoteKey{Kind: state.NoteCancel, Queue: q.ID, At: at, Group: m.Cancelled[i]}
-		x.rec.Add(&state.NoteSet{Note: state.Note{NoteKey: key, Time: x.rec.Timestamp, TxnID: string(res.TxnID)}})
+		key := state.AnnotationKey{Kind: state.Cancellation, Queue: q.ID, At: at, Group: m.Cancelled[i]}
+		x.rec.Add(&state.AnnotationSet{JobAnnotation: state.JobAnnotation{
+			AnnotationKey: key, Time: x.rec.Timestamp, TxnID: string(res.TxnID),
+		}})
 	}
 	if q != nil && len(m.Done) > 0 {
 		x.markDone(m, cmp.Or(x.partitionOf(m), x.svc.plannedPartition(q, m.Partition, partition)), res.Offset)

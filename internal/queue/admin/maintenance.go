@@ -36,7 +36,7 @@ func (svc *Service) SpoolStatus() MaintenanceStatus {
 	}
 	return MaintenanceStatus{
 		Buffered: counts.Pending, FailedFiles: counts.Failed, FailedBytes: counts.FailedBytes,
-		Healthy: err == nil && !svc.Jobs.Failing(engine.JobSpool),
+		Healthy: err == nil && !svc.Tasks.Failing(engine.TaskSpool),
 	}
 }
 

@@ -43,8 +43,8 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 			for _, group := range slices.Sorted(maps.Keys(q.Groups)) { // a simulation needs a fixed order
 				svc.State.ForgetConsumed(rec, q.Groups[group])
 			}
-			if shelves := svc.State.ShelvesOf(q); shelves != nil {
-				rec.Add(&state.QueueGone{ID: shelves.ID})
+			if outcomeQueue := svc.State.OutcomeQueueOf(q); outcomeQueue != nil {
+				rec.Add(&state.QueueGone{ID: outcomeQueue.ID})
 			}
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}

@@ -218,7 +218,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		}
 	}
 	if max(g.Seed, g.Start) > rec.Timestamp+1 && !s.req.DryRun { // the group now gets messages from before its start
-		outcome.For(s.svc.Engine, rec, g).Doubt()
+		outcome.For(s.svc.Engine, rec, g).MarkGap()
 	}
 	if !ready { // the step will be planned again
 		s.jobs = s.jobs[:noted]

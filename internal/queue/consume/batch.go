@@ -9,7 +9,7 @@ import (
 	"queend/internal/state"
 )
 
-// Batch sums up the pops and acks of one commit batch (see broker.Turn).
+// Batch sums up the pops and acks of one commit batch (see broker.CommitBatch).
 type Batch struct {
 	ackRequests, ackMessages uint64
 	acked                    []delivery.GroupPartition

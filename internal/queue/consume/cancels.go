@@ -12,8 +12,8 @@ import (
 	"queend/segment"
 )
 
-// A message is cancelled by a note (J6). Package job takes it out of the line at once where it can. Otherwise a claim
-// passes it like an expired one, and until then only the holder of a live lease can still complete it.
+// A message is cancelled by an annotation (J6). Package job takes it out of the line at once where it can. Otherwise a
+// claim passes it like an expired one, and until then only the holder of a live lease can still complete it.
 
 // isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
 func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
@@ -22,10 +22,10 @@ func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
 
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
 func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
-	note, found := p.svc.State.CancelOf(c.partition, c.group, off)
+	annotation, found := p.svc.State.CancelOf(c.partition, c.group, off)
 	if found {
 		job := c.pos.Standing(c.partition, off)
-		outcome.For(p.svc.Engine, rec, c.group).Add(outcome.CancelledBy(&note, c.partition, &job))
+		outcome.For(p.svc.Engine, rec, c.group).Add(outcome.CancelledBy(&annotation, c.partition, &job))
 	}
 	return found
 }
@@ -41,7 +41,7 @@ func (a *ackPlan) handBackIfCancelled(target *ackTarget, it *settleItem) {
 
 // finishIfCancelled ends a cancelled job, unless a signal completes it in time, and reports whether it has.
 func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal Signal) bool {
-	note, found := a.svc.State.CancelOf(target.Partition, target.Group, at)
+	annotation, found := a.svc.State.CancelOf(target.Partition, target.Group, at)
 	if !found {
 		return false
 	}
@@ -49,7 +49,7 @@ func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal 
 	if signal == Completed && job.Leased(a.rec.Timestamp) {
 		return false
 	}
-	target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
+	target.outcomes = append(target.outcomes, outcome.CancelledBy(&annotation, target.Partition, &job))
 	target.jobs.set(at, state.JobState{Done: true})
 	if job.Unacked {
 		a.noteJobEnd(target, &job, traffic.Cancelled)
@@ -64,14 +64,14 @@ func (a *ackPlan) keepLateCancels(target *ackTarget) {
 	old := before.Marks()
 	passed := state.DoneRange{First: before.Committed + 1, Last: target.cursor.Committed}
 	for _, done := range slices.Concat([]state.DoneRange{passed}, target.cursor.Marks().DoneFrom(0)) {
-		// Ranges that were done before are left out, because they may have any number of notes.
+		// Ranges that were done before are left out, because they may have any number of annotations.
 		for from := old.Next(done.First); from <= done.Last; {
 			end := done.Last + 1
 			if later := old.DoneFrom(from); len(later) > 0 {
 				end = min(end, later[0].First)
 			}
 			if !a.keepCancelsIn(target, from, end) {
-				outcome.For(a.svc.Engine, a.rec, target.Group).Doubt()
+				outcome.For(a.svc.Engine, a.rec, target.Group).MarkGap()
 				return
 			}
 			from = old.Next(end)
@@ -84,8 +84,8 @@ const maxLateCancels = 4096
 
 // keepCancelsIn reports whether there was room for all outcomes.
 func (a *ackPlan) keepCancelsIn(target *ackTarget, from, end queend.Offset) bool {
-	for note := range a.svc.State.Cancels(target.Partition, target.Group, from, end) {
-		job := target.standing(note.At.Offset)
+	for annotation := range a.svc.State.Cancels(target.Partition, target.Group, from, end) {
+		job := target.standing(annotation.At.Offset)
 		if job.Leased(a.rec.Timestamp) {
 			continue
 		}
@@ -93,7 +93,7 @@ func (a *ackPlan) keepCancelsIn(target *ackTarget, from, end queend.Offset) bool
 			return false
 		}
 		a.lateCancels++
-		target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
+		target.outcomes = append(target.outcomes, outcome.CancelledBy(&annotation, target.Partition, &job))
 	}
 	return true
 }
@@ -112,12 +112,12 @@ func (svc *Service) appendCancelled(all []CancelledJob, at delivery.GroupPartiti
 	}
 	cur := p.Cursors.Find(at.Group.ID)
 	for from, end := range delivery.LeasedRanges(at, lease, svc.Now()) {
-		for note := range svc.State.Cancels(p, at.Group, from, end) {
-			switch off := note.At.Offset; {
+		for annotation := range svc.State.Cancels(p, at.Group, from, end) {
+			switch off := annotation.At.Offset; {
 			case cur.Jobs() != nil:
-				all = append(all, CancelledJob{p.JobHandle(off, []byte(note.TxnID)), note.TxnID})
+				all = append(all, CancelledJob{p.JobHandle(off, []byte(annotation.TxnID)), annotation.TxnID})
 			case !cur.IsDone(off):
-				all = append(all, CancelledJob{p.UUID, note.TxnID})
+				all = append(all, CancelledJob{p.UUID, annotation.TxnID})
 			}
 		}
 	}

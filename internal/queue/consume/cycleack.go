@@ -172,12 +172,12 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	}
 	next.Inflight.Retry = 0
 	target.cursor = x.cursorAfter(next, at, false)
-	note, cancelled := x.acks.svc.State.CancelOf(x.source, target.Group, at)
+	annotation, cancelled := x.acks.svc.State.CancelOf(x.source, target.Group, at)
 	job := target.standing(at)
 	if !cancelled {
 		target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}
 	} else if job.Leased(x.acks.rec.Timestamp) { // otherwise keepLateCancels adds it
-		target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, x.source, &job))
+		target.outcomes = append(target.outcomes, outcome.CancelledBy(&annotation, x.source, &job))
 	}
 	target.done, target.traffic = 1, traffic.Traffic{AckRequests: 1, AckFailed: 1}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"queend/internal/engine"
 )
 
-// Poll is a pop on the fast path (see broker.Turn). It never blocks: each commit batch makes one
+// Poll is a pop on the fast path (see broker.CommitBatch). It never blocks: each commit batch makes one
 // attempt, and between attempts it is parked or another goroutine reads for it.
 type Poll struct {
 	plan *popPlan

@@ -102,7 +102,7 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 	q := cmp.Or(x.svc.State.Queues[group.queue], &state.Queue{ID: group.queue})
 	planned := &state.Group{ID: at.group, Name: group.name, Queue: q, Created: x.rec.Timestamp}
 	outcomes := outcome.For(x.svc.Engine, x.rec, cmp.Or(x.svc.State.Groups[at.group], planned))
-	outcomes.DoubtPosition()
+	outcomes.MarkPositionGap()
 	p := cmp.Or(x.svc.State.Partitions.Get(at.partition), &state.Partition{})
 	if cur := p.Cursors.Find(at.group); cur != nil {
 		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
@@ -117,7 +117,7 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 		outcomes.AddCancelled(p, before, from, next)
 	}
 	if next > p.End && next > x.pushedEnd(at.partition) {
-		outcomes.DoubtForever()
+		outcomes.MarkEndlessGap()
 	}
 }
 

@@ -17,7 +17,7 @@ const moveStep = 1024
 // it before it serves requests, because its clock cannot tell how much of these leases is left (CL15).
 func (svc *Service) MoveLeases(after, microseconds int64) {
 	var all []delivery.GroupPartition
-	svc.LockedFor(engine.JobReplica, func() {
+	svc.LockedFor(engine.TaskReplica, func() {
 		svc.leasesMoved = svc.State.LastTimestamp
 		seen := 0
 		for _, held := range svc.delivery.Leases() {
@@ -32,7 +32,7 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), cmp.Compare(a.Group.ID, b.Group.ID))
 	})
 	for step := range slices.Chunk(slices.Compact(all), moveStep) {
-		svc.LockedFor(engine.JobReplica, func() {
+		svc.LockedFor(engine.TaskReplica, func() {
 			rec := svc.Begin()
 			for _, at := range step {
 				if cur := at.Partition.Cursors.Find(at.Group.ID); cur.Leased(after) {
@@ -44,7 +44,7 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 			svc.Commit(rec)
 		})
 	}
-	svc.LockedFor(engine.JobReplica, func() {
+	svc.LockedFor(engine.TaskReplica, func() {
 		for _, id := range slices.Sorted(maps.Keys(svc.State.Groups)) {
 			if g := svc.State.Groups[id]; g != nil {
 				svc.delivery.RewriteJobs(g, func(job *state.JobState) {

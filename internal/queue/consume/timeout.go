@@ -62,7 +62,7 @@ type heldBy struct {
 // TimeOut fails the messages of the leases that have reached their limits, as their workers' acks would.
 func (svc *Service) TimeOut() {
 	var overdue []heldBy
-	svc.LockedFor(engine.JobTimeouts, func() { overdue = svc.findOverdue() })
+	svc.LockedFor(engine.TaskTimeouts, func() { overdue = svc.findOverdue() })
 	slices.SortFunc(overdue, func(a, b heldBy) int { // a simulation needs a fixed order
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), slices.Compare(a.lease[:], b.lease[:]))
 	})
@@ -134,7 +134,7 @@ func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offse
 	a := svc.newAckPlan(held.Partition.Queue.Tenant, "")
 	defer a.release()
 	a.waitUntil(svc.Background)
-	err = svc.PlanFor(engine.JobTimeouts, func() (done bool) {
+	err = svc.PlanFor(engine.TaskTimeouts, func() (done bool) {
 		a.begin()
 		next = queend.NoOffset
 		exists := held.Partition.Listed && svc.State.Groups[held.Group.ID] == held.Group

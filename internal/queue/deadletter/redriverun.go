@@ -59,7 +59,7 @@ func (svc *Redriver) findRuns() (all []*run, err error) {
 	space := state.Key{Tenant: state.DefaultTenant, Space: tasksSpace}
 	known := svc.runs
 	svc.runs = map[int64]*run{}
-	svc.LockedFor(engine.JobRedrive, func() {
+	svc.LockedFor(engine.TaskRedrive, func() {
 		rec := svc.Begin()
 		for row := range svc.State.Rows.WithPrefix(space, "") {
 			r := known[row.Version]
@@ -120,7 +120,7 @@ func (r *run) turn() (advanced bool, err error) {
 		return false, err
 	}
 	var left budget
-	r.svc.LockedFor(engine.JobRedrive, func() { left = r.budget() })
+	r.svc.LockedFor(engine.TaskRedrive, func() { left = r.budget() })
 	passed, pending := r.passed+r.swept, len(r.pending)
 	for visits := min(pending, turnMessages); visits > 0 && left.remains() && err == nil; visits-- {
 		var done bool
@@ -132,7 +132,7 @@ func (r *run) turn() (advanced bool, err error) {
 		}
 		r.pending = r.pending[1:]
 	}
-	r.svc.LockedFor(engine.JobRedrive, func() { err = cmp.Or(err, r.endIfOver()) })
+	r.svc.LockedFor(engine.TaskRedrive, func() { err = cmp.Or(err, r.endIfOver()) })
 	err = cmp.Or(err, r.svc.Log.Wait(context.Background(), r.svc.Log.Last()))
 	advanced = r.passed+r.swept > passed || len(r.pending) < pending
 	return advanced && err == nil, err
@@ -155,7 +155,7 @@ func (r *run) survey() error {
 		}
 		return true
 	}
-	ctx := engine.WithJob(context.Background(), engine.JobRedrive)
+	ctx := engine.WithTask(context.Background(), engine.TaskRedrive)
 	q := r.history.queue
 	err := r.svc.scanner.Busy(ctx, q, func() bool { return q.SumsCover(q.Groups[state.QueueMode]) }, note, nil)
 	r.surveyed = err == nil

@@ -63,7 +63,7 @@ func (p place) pass(rec *state.Record, m *segment.Message) {
 
 // at calls use under the lock, unless no message may move now or the partition is gone.
 func (r *run) at(id queend.PartitionID, use func(place)) (gone bool, err error) {
-	err = r.svc.store.NewLookup().For(engine.JobRedrive).Plan(func(lookup *store.IDLookup) bool {
+	err = r.svc.store.NewLookup().For(engine.TaskRedrive).Plan(func(lookup *store.IDLookup) bool {
 		p, g := r.svc.State.Partitions.Get(id), r.group()
 		gone = p == nil
 		if gone || g == nil {
@@ -132,9 +132,9 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
-	if note, cancelled := svc.State.CancelOf(from.partition, from.group, m.Offset); cancelled {
+	if annotation, cancelled := svc.State.CancelOf(from.partition, from.group, m.Offset); cancelled {
 		rec, job := svc.Begin(), from.Standing(from.partition, m.Offset)
-		outcome.For(svc.Engine, rec, from.group).Add(outcome.CancelledBy(&note, from.partition, &job))
+		outcome.For(svc.Engine, rec, from.group).Add(outcome.CancelledBy(&annotation, from.partition, &job))
 		from.pass(rec, m)
 		svc.Commit(rec)
 		return "", false

@@ -191,7 +191,7 @@ func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
 // describe builds the item to push, except for its payload.
 func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = dl, m.Encrypted
-	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Terms: produce.TermsOf(m)}
+	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Options: produce.OptionsOf(m)}
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}

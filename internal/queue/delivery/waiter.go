@@ -14,7 +14,7 @@ import (
 type Waiter struct {
 	arrival uint64
 	Signal  chan struct{} // receives when the request should try again; nil if OnWake is set
-	OnWake  func()        // called under the lock instead of Signal (see broker.Turn)
+	OnWake  func()        // called under the lock instead of Signal (see broker.CommitBatch)
 	due     int64         // its deadline
 	armed   bool          // a timer is set for the deadline
 	Expired bool          // the deadline has passed

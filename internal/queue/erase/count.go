@@ -31,20 +31,22 @@ func (svc *Service) countShared(ctx context.Context, x *erasure, res *Result) er
 	all := *x
 	all.removedAt = state.Never
 	c := counter{svc: svc, redactor: svc.newRedactor(engine.Request, []erasure{all})}
-	var shelves, traces []*state.Partition
+	var outcomeQueue, traces []*state.Partition
 	svc.Locked(func() {
 		if p := svc.State.PartitionNamed(x.Tenant, state.TracesQueue, state.TracesPartition); p != nil {
 			traces = append(traces, p)
 		}
-		if q := svc.State.Names[x.QueueKey]; q != nil && svc.State.ShelvesOf(q) != nil {
-			shelves = svc.State.Partitions.GetAll(slices.Collect(svc.State.ShelvesOf(q).Walk().Rest()))
-			shelves = slices.DeleteFunc(shelves, func(p *state.Partition) bool { return !outcome.HoldsJobs(p) })
+		if q := svc.State.Names[x.QueueKey]; q != nil && svc.State.OutcomeQueueOf(q) != nil {
+			outcomeQueue = svc.State.Partitions.GetAll(slices.Collect(svc.State.OutcomeQueueOf(q).Walk().Rest()))
+			outcomeQueue = slices.DeleteFunc(outcomeQueue, func(p *state.Partition) bool {
+				return !outcome.HoldsJobs(p)
+			})
 		}
 	})
 	for _, kind := range []struct {
 		partitions []*state.Partition
 		count      *int64
-	}{{shelves, &res.Results}, {traces, &res.Traces}} {
+	}{{outcomeQueue, &res.Results}, {traces, &res.Traces}} {
 		c.messages, c.bytes = 0, 0
 		for _, p := range kind.partitions {
 			whole, err := c.count(ctx, p, kind.count)

@@ -16,15 +16,15 @@ func (svc *Service) Lead() {
 		return
 	}
 	var released int64
-	svc.LockedFor(engine.JobErase, func() { released = svc.released() })
+	svc.LockedFor(engine.TaskErase, func() { released = svc.released() })
 	if released != 0 && svc.needsRecord() {
 		svc.advanceLog(released)
 	}
-	pending, err := svc.erasures(engine.JobErase, released, state.Never)
+	pending, err := svc.erasures(engine.TaskErase, released, state.Never)
 	if len(pending) == 0 && err == nil {
 		return
 	}
-	failed := svc.Attempt(engine.JobErase, func() error {
+	failed := svc.Attempt(engine.TaskErase, func() error {
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (svc *Service) prepare(pending []erasure) error {
 		pending = pending[:i]
 		defer engine.Notify(svc.LeadSignal)
 	}
-	err := svc.parts.Offloader.RewriteErased(svc.newRedactor(engine.JobErase, pending), func(done, total int) {
+	err := svc.parts.Offloader.RewriteErased(svc.newRedactor(engine.TaskErase, pending), func(done, total int) {
 		svc.noteLeading(fmt.Sprintf("rewriting offloaded objects, %d of %d done", done, total))
 	})
 	if err != nil {
@@ -76,7 +76,7 @@ func (svc *Service) resume(id int64) error {
 		return nil // the request is still at work
 	}
 	defer func() { <-svc.removing }()
-	found, err := svc.erasures(engine.JobErase, id-1, id) // it may have finished meanwhile
+	found, err := svc.erasures(engine.TaskErase, id-1, id) // it may have finished meanwhile
 	if err == nil && found[0].removedAt == 0 {
 		svc.noteLeading("removing messages")
 		err = removal{svc, svc.Background, &found[0], new(Result), false}.run()
@@ -109,7 +109,7 @@ func (svc *Service) needsRecord() bool {
 func (svc *Service) advanceLog(released int64) {
 	err := svc.release(released)
 	if _, works := svc.parts.Shipper.Writing(); works && err == nil {
-		_, err = svc.parts.Shipper.Publish(engine.WithJob(svc.Background, engine.JobErase), false)
+		_, err = svc.parts.Shipper.Publish(engine.WithTask(svc.Background, engine.TaskErase), false)
 	}
 	if err != nil && !svc.Stopping() {
 		svc.LogFailure(slog.LevelWarn, "erase: the old log cannot be dropped yet", err)

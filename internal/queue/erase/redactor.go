@@ -19,7 +19,7 @@ import (
 // dead letters and of ended timers, and the drained spool. Nothing needs those, so all of them go.
 type redactor struct {
 	svc     *Service
-	job     engine.Job
+	job     engine.TaskKind
 	queues  map[state.QueueKey]*matcher
 	tenants map[queend.ID]bool
 
@@ -58,7 +58,7 @@ func (m *matcher) erasedUntil(partition string) int64 {
 	return until
 }
 
-func (svc *Service) newRedactor(job engine.Job, erasures []erasure) *redactor {
+func (svc *Service) newRedactor(job engine.TaskKind, erasures []erasure) *redactor {
 	r := &redactor{svc: svc, job: job, queues: map[state.QueueKey]*matcher{}, tenants: map[queend.ID]bool{}}
 	for i := range erasures {
 		x := &erasures[i]
@@ -88,8 +88,8 @@ func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
 		return true
 	case q.Name == state.TracesQueue:
 		return r.tenants[q.Tenant]
-	case q.ShelvesOwner() != 0:
-		return r.Covers(q.ShelvesOwner(), nil)
+	case q.OutcomeOwner() != 0:
+		return r.Covers(q.OutcomeOwner(), nil)
 	case p == nil || p == q.DeadLetterPartition:
 		return r.queues[q.QueueKey] != nil
 	default:
@@ -99,7 +99,7 @@ func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
 
 func (r *redactor) Editor(p *state.Partition) store.Edit {
 	q, id := p.Queue, p.ID
-	switch owner := r.svc.State.Queues[q.ShelvesOwner()]; {
+	switch owner := r.svc.State.Queues[q.OutcomeOwner()]; {
 	case q.Name == state.TimersQueue:
 		return func(msgs []segment.Message) (bool, error) { return r.redactTimers(id, msgs), nil }
 	case q.Name == state.TracesQueue:

@@ -151,26 +151,26 @@ func dropErrors(rec *state.Record, p *state.Partition) {
 	}
 }
 
-// deleteProgress does not leave the notes to their sweep, which would move them to a shelf. It also takes those of
-// deleted partitions and queues, for which the sweep may come too late.
+// deleteProgress does not leave the annotations to their sweep, which would move them to an outcome partition. It also
+// takes those of deleted partitions and queues, for which the sweep may come too late.
 func (r removal) deleteProgress(q *state.Queue) {
 	svc := r.svc
-	next := state.NoteKey{Kind: state.NoteProgress}
+	next := state.AnnotationKey{Kind: state.Progress}
 	for more := true; more; {
 		svc.Locked(func() {
 			rec, left := svc.Begin(), store.ScanStep
 			more = false
-			for note := range svc.State.NotesFrom(next) {
+			for annotation := range svc.State.AnnotationsFrom(next) {
 				if left == 0 {
-					next, more = note.NoteKey, true
+					next, more = annotation.AnnotationKey, true
 					break
 				}
 				left--
-				switch p := svc.State.Partitions.Peek(note.At.Partition); {
+				switch p := svc.State.Partitions.Peek(annotation.At.Partition); {
 				case p == nil:
-					rec.Add(&state.NoteGone{NoteKey: note.NoteKey})
+					rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
 				case p.Queue == q && r.x.matches(p.Name):
-					rec.Add(&state.NoteGone{NoteKey: note.NoteKey})
+					rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
 					r.res.Results++
 				}
 			}

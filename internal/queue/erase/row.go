@@ -83,7 +83,7 @@ func (svc *Service) released() int64 {
 
 // release raises it to an id, and waits until that is durable. It writes a record even if nothing changes.
 func (svc *Service) release(id int64) error {
-	svc.LockedFor(engine.JobErase, func() {
+	svc.LockedFor(engine.TaskErase, func() {
 		rec := svc.Begin()
 		svc.State.SetHiddenRow(rec, releasedRow, strconv.FormatInt(max(id, svc.released()), 10))
 		svc.Commit(rec)
@@ -93,7 +93,7 @@ func (svc *Service) release(id int64) error {
 }
 
 // erasures returns those with an id in (after, through], in order.
-func (svc *Service) erasures(job engine.Job, after, through int64) (all []erasure, err error) {
+func (svc *Service) erasures(job engine.TaskKind, after, through int64) (all []erasure, err error) {
 	var rows state.View[state.Row]
 	space, last := rowOf(0), rowOf(after).Name
 	space.Name = ""

@@ -25,11 +25,11 @@ type scrubJob struct {
 // failures.
 func (svc *Service) Scrub() {
 	var released int64
-	svc.LockedFor(engine.JobScrub, func() { released = svc.released() })
+	svc.LockedFor(engine.TaskScrub, func() { released = svc.released() })
 	if released <= svc.scrub.done {
 		return
 	}
-	if err := svc.Attempt(engine.JobScrub, func() error { return svc.advanceScrub(released) }); err != nil {
+	if err := svc.Attempt(engine.TaskScrub, func() error { return svc.advanceScrub(released) }); err != nil {
 		svc.noteScrubbing(svc.describeFailure(err))
 	}
 }
@@ -48,11 +48,11 @@ func (svc *Service) advanceScrub(released int64) error {
 		svc.noteScrubbed(stored)
 	}
 	if j.running == nil {
-		erasures, err := svc.erasures(engine.JobScrub, j.done, released)
+		erasures, err := svc.erasures(engine.TaskScrub, j.done, released)
 		if err != nil || len(erasures) == 0 {
 			return err
 		}
-		redactor := svc.newRedactor(engine.JobScrub, erasures)
+		redactor := svc.newRedactor(engine.TaskScrub, erasures)
 		redactor.findTimers()
 		j.running, j.through = svc.parts.Store.NewScrub(redactor, svc.noteScrubbing), released
 	}
@@ -74,7 +74,7 @@ func (svc *Service) endScrub() error {
 			return err
 		}
 	}
-	svc.LockedFor(engine.JobScrub, func() { done.At = svc.State.LastTimestamp })
+	svc.LockedFor(engine.TaskScrub, func() { done.At = svc.State.LastTimestamp })
 	if err := svc.parts.Store.NoteScrubbed(done); err != nil {
 		return err
 	}

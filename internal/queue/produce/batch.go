@@ -9,7 +9,7 @@ import (
 	"queend/internal/store"
 )
 
-// Batch sums up the pushes of one commit batch (see broker.Turn).
+// Batch sums up the pushes of one commit batch (see broker.CommitBatch).
 type Batch struct {
 	Requests, messages uint64
 	bytes              int64           // counted against the write budget until the batch ends

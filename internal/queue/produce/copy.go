@@ -66,7 +66,7 @@ func (svc *Service) planCopy(
 	to.Partition = from.Name
 	if from.HoldsJobs() {
 		pool, _ := state.JobPool(from.Name)
-		to.Partition, to.Terms.Priority = state.PlainName(pool), int32(m.Priority)
+		to.Partition, to.Options.Priority = state.PlainName(pool), int32(m.Priority)
 	}
 	if err := engine.CheckNames(to.Queue, to.Partition, ""); err != nil {
 		return nil, err

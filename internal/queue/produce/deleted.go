@@ -44,7 +44,7 @@ const forgetStep = 64
 // ForgetDeletions removes some of the rows of NoteDeletion that are no longer needed. The next call
 // continues with the others.
 func (svc *Service) ForgetDeletions() {
-	svc.LockedFor(engine.JobTimers, func() {
+	svc.LockedFor(engine.TaskTimers, func() {
 		var unused []state.Key
 		after, examined := svc.forgetAfter, 0
 		svc.forgetAfter = ""

@@ -28,7 +28,7 @@ func (svc *Service) DrainSpool() error {
 			err = d.run()
 		}
 		if d == nil || err != nil {
-			svc.Report(engine.JobSpool, err)
+			svc.Report(engine.TaskSpool, err)
 			return err
 		}
 	}
@@ -42,7 +42,7 @@ func (svc *Service) mayDrain() (yes bool) {
 	if svc.Stopping() || !svc.Plans() {
 		return false
 	}
-	svc.LockedFor(engine.JobSpool, func() { yes = !svc.State.Maintenance })
+	svc.LockedFor(engine.TaskSpool, func() { yes = !svc.State.Maintenance })
 	return yes
 }
 
@@ -71,7 +71,7 @@ func (svc *Service) readPending() (*drain, error) {
 // read sets the messages to what a function takes from a view of the oldest pending ones.
 func (d *drain) read(take func(*store.View) ([]segment.Message, error)) (err error) {
 	var view *store.View
-	d.svc.LockedFor(engine.JobSpool, func() {
+	d.svc.LockedFor(engine.TaskSpool, func() {
 		d.pending, d.failed = d.svc.State.SpoolPartitions()
 		if d.pending != nil {
 			view = d.svc.store.View(d.pending, d.pending.Start, drainItems)
@@ -92,7 +92,7 @@ func (d *drain) readPastDamage(view *store.View) (messages []segment.Message, _ 
 	for at, size := view.Next(), 0; at < end; at++ {
 		read, err := view.ReadAt(at, 1)
 		if store.IsDamage(err) {
-			read = []segment.Message{queueMessage(d.svc.NewID(engine.JobSpool), []byte(err.Error()))}
+			read = []segment.Message{queueMessage(d.svc.NewID(engine.TaskSpool), []byte(err.Error()))}
 			read[0].Offset = at
 		} else if err != nil {
 			return nil, err
@@ -119,7 +119,7 @@ func (d *drain) run() error {
 		left = left[n:]
 	}
 	var lsn queend.LSN
-	d.svc.LockedFor(engine.JobSpool, func() { // for those that were set aside after the last push
+	d.svc.LockedFor(engine.TaskSpool, func() { // for those that were set aside after the last push
 		rec := d.svc.Begin()
 		d.advance(rec, d.messages[len(d.messages)-1].Offset+1)
 		lsn = d.svc.Commit(rec)
@@ -139,7 +139,7 @@ func itemOf(rec *SpoolRecord) PushItem {
 	m := &rec.Message
 	return PushItem{
 		Queue: rec.Queue, Partition: rec.Partition, id: m.ID, TxnID: m.TxnID, TraceID: m.TraceID,
-		Headers: m.Headers, Payload: m.Payload, Terms: TermsOf(m), confidential: m.Encrypted,
+		Headers: m.Headers, Payload: m.Payload, Options: OptionsOf(m), confidential: m.Encrypted,
 	}
 }
 

@@ -14,7 +14,9 @@ type Envelopes map[*PushItem][]byte
 // EncryptAhead encrypts the payloads of the items whose queues require it, so that a plan need not
 // do that under the state lock. The plan still decides: it ignores an envelope that is no longer
 // required, and itself encrypts an item that has none. The caller must not hold the lock.
-func (svc *Service) EncryptAhead(job engine.Job, tenant queend.ID, items iter.Seq[*PushItem]) (envelopes Envelopes) {
+func (svc *Service) EncryptAhead(
+	job engine.TaskKind, tenant queend.ID, items iter.Seq[*PushItem],
+) (envelopes Envelopes) {
 	if !svc.Keys.HasKey {
 		return nil
 	}
@@ -54,7 +56,7 @@ func (svc *Service) EncryptItems(tenant queend.ID, items []PushItem) Envelopes {
 	return svc.encryptItems(engine.Request, tenant, items)
 }
 
-func (svc *Service) encryptItems(job engine.Job, tenant queend.ID, items []PushItem) Envelopes {
+func (svc *Service) encryptItems(job engine.TaskKind, tenant queend.ID, items []PushItem) Envelopes {
 	if !svc.Keys.HasKey {
 		return nil
 	}

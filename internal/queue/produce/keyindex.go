@@ -95,7 +95,7 @@ func (x *keyIndex) dropExpired(now int64) {
 
 // DropExpiredKeys frees the memory of the indexes whose rows have expired.
 func (svc *Service) DropExpiredKeys() {
-	svc.LockedFor(engine.JobSweep, func() {
+	svc.LockedFor(engine.TaskSweep, func() {
 		now := svc.Now()
 		for id, x := range svc.keyIndexes {
 			if x.dropExpired(now); len(x.generations) == 0 {

@@ -28,7 +28,7 @@ type PushPlan struct {
 	targets     targetSet
 	tooLarge    bool      // at least one target exceeds the size limit
 	imported    bool      // see AddImported
-	refused     error     // why an item has bad terms or cannot become a timer, if any
+	refused     error     // why an item has bad options or cannot become a timer, if any
 	last        *target   // the target of the previous item, because most requests name one partition
 	Size        int       // the expected number of items
 	Envelopes   Envelopes // see EncryptAhead
@@ -97,8 +97,8 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		return out, false
 	}
 	item := plannedItem{PushItem: it, txn: it.TxnID, hash: hash, id: it.id, payload: it.Payload, encrypted: it.encrypted}
-	if it.Terms != (Terms{}) {
-		p.acceptTerms(&item)
+	if it.Options != (MessageOptions{}) {
+		p.acceptOptions(&item)
 	}
 	if item.id.IsZero() {
 		tg.minted = p.svc.NextMessageID(tg.minted, p.rec.Timestamp)
@@ -364,8 +364,8 @@ func (p *PushPlan) encodedBytes(it *plannedItem) int {
 	if !it.TraceID.IsZero() {
 		size += len(it.TraceID)
 	}
-	if it.Terms != (Terms{}) {
-		size += codec.TermsBytes
+	if it.Options != (MessageOptions{}) {
+		size += codec.OptionsBytes
 	}
 	return size
 }
@@ -414,7 +414,7 @@ func (p *PushPlan) encode(e *codec.Encoder, tg *target) {
 func (p *PushPlan) describe(it *plannedItem, m *segment.Message) {
 	m.ID, m.TxnID, m.TraceID, m.Producer, m.HasProducer = it.id, it.txn, it.TraceID, p.producer, p.hasProducer
 	m.Headers, m.Encrypted, m.Payload = it.Headers, it.encrypted && !it.byClient, it.payload
-	it.terms.SetOn(m)
+	it.options.SetOn(m)
 }
 
 // commit writes all partitions in one record, so a thousand partitions cost one append and share

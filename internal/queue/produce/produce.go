@@ -6,7 +6,7 @@
 // (drain.go). An item with a delay is
 // stored as a timer (delay.go, timerbody.go), which package timer fires. On a parallel queue the plan
 // chooses the partition (place.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
-// checked in terms.go. A send (send.go) finds duplicates across partitions.
+// checked in messageoptions.go. A send (send.go) finds duplicates across partitions.
 package produce
 
 import (
@@ -63,7 +63,7 @@ type PushItem struct {
 	Headers      []byte    // a validated JSON object; nil: none
 	Payload      []byte    // JSON, verbatim
 	Delay        *Delay    // nil: none
-	Terms        Terms
+	Options      MessageOptions
 	Jobs         bool      // a queue that does not exist is created with the preset for jobs
 	id           queend.ID // the message id; zero: a new one is minted
 	encrypted    bool      // Payload is already encrypted
@@ -87,8 +87,8 @@ func KeepPartition(it *PushItem) { it.placed = true }
 // SetID makes a push store an item under a message id that was promised earlier, or that the client has chosen.
 func SetID(it *PushItem, id queend.ID) { it.id = id }
 
-func (it PushItem) delayed() bool  { return it.Delay != nil }
-func (it PushItem) hasTerms() bool { return it.Terms != Terms{} }
+func (it PushItem) delayed() bool    { return it.Delay != nil }
+func (it PushItem) hasOptions() bool { return it.Options != MessageOptions{} }
 
 // PushStatus is the outcome of one pushed item.
 type PushStatus uint8

@@ -119,7 +119,7 @@ type pushSource struct {
 func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource) (lsn queend.LSN, spool bool, err error) {
 	job := engine.Request
 	if from.drained != nil {
-		job = engine.JobSpool
+		job = engine.TaskSpool
 	}
 	c := pushCall{
 		pushSource: from, svc: svc, lookup: svc.store.NewLookup().For(job), tenant: tenant, producer: producer,

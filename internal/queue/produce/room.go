@@ -8,7 +8,7 @@ import (
 	"queend/internal/state"
 )
 
-// CheckRoom refuses the plan if it would take a queue beyond its limits, or has an item with bad terms
+// CheckRoom refuses the plan if it would take a queue beyond its limits, or has an item with bad options
 // or one that cannot become a timer. Duplicates need no room, so a client that repeats a stored push is not
 // refused. A delayed item needs room only when it fires.
 func (p *PushPlan) CheckRoom() error { return p.checkRoom(true) }
@@ -73,17 +73,17 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 	return nil
 }
 
-// checkItemsAhead checks the delays and terms of a push that is stored in parts, which must be refused before
+// checkItemsAhead checks the delays and options of a push that is stored in parts, which must be refused before
 // its first part.
 func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err error) {
 	for part := range slices.Chunk(items, PartItems) {
-		if !slices.ContainsFunc(part, PushItem.delayed) && !slices.ContainsFunc(part, PushItem.hasTerms) {
+		if !slices.ContainsFunc(part, PushItem.delayed) && !slices.ContainsFunc(part, PushItem.hasOptions) {
 			continue
 		}
 		svc.Locked(func() {
 			now := svc.Now()
 			for i := 0; i < len(part) && err == nil; i++ {
-				if _, err = svc.termsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
+				if _, err = svc.optionsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
 					err = svc.checkDelayed(&part[i], now)
 				}
 			}

@@ -26,7 +26,7 @@ const migrationRowsLast = 30 * state.Day
 // precede all requests and background work, so that later pushes come after those of the files.
 func (svc *Service) MigrateSpoolFiles() (found bool, err error) {
 	var drained state.SpoolPosition
-	svc.LockedFor(engine.JobSpool, func() { drained = svc.State.SpoolPosition })
+	svc.LockedFor(engine.TaskSpool, func() { drained = svc.State.SpoolPosition })
 	for _, dir := range SpoolDirs(svc.Config.Dir, svc.Config.SpoolDir) {
 		files, err := SpoolFiles(dir, drained)
 		if err != nil {
@@ -75,7 +75,7 @@ func (svc *Service) migrateFile(f SpoolFile) error {
 
 // migratedUpTo returns the position in the row of a file, or 0 without one.
 func (svc *Service) migratedUpTo(key state.Key) (at int64, err error) {
-	svc.LockedFor(engine.JobSpool, func() {
+	svc.LockedFor(engine.TaskSpool, func() {
 		if row, begun := svc.State.Rows.Get(key); begun {
 			at, err = strconv.ParseInt(row.Value, 10, 64)
 		}
@@ -98,7 +98,7 @@ func (svc *Service) cutStep(data []byte, setAside bool) (step migrationStep) {
 		rec, err := DecodeSpoolRecord(raw)
 		switch {
 		case err != nil:
-			step.failed = append(step.failed, queueMessage(svc.NewID(engine.JobSpool), raw))
+			step.failed = append(step.failed, queueMessage(svc.NewID(engine.TaskSpool), raw))
 		case setAside:
 			step.failed = append(step.failed, queueMessage(rec.Message.ID, raw))
 		default:
@@ -111,7 +111,7 @@ func (svc *Service) cutStep(data []byte, setAside bool) (step migrationStep) {
 // commitStep logs a step that ends at a position. It then does the background work that bounds the memory and the log.
 func (svc *Service) commitStep(step *migrationStep, key state.Key, end int64) error {
 	var lsn queend.LSN
-	svc.LockedFor(engine.JobSpool, func() {
+	svc.LockedFor(engine.TaskSpool, func() {
 		pending, failed := svc.ensureSpoolQueue()
 		rec := svc.Begin()
 		addMessages(rec, pending, step.pending)

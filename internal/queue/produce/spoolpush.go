@@ -12,21 +12,23 @@ import (
 // spoolPush writes items durably to the spool during push maintenance (R120). Those without an id
 // get one now, and items that could not be stored later fail now.
 func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	terms, err := svc.spoolTerms(tenant, items)
+	options, err := svc.spoolOptions(tenant, items)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(items, PushItem.delayed) {
 		return svc.spoolUndelayed(ctx, tenant, producer, items)
 	}
-	results := svc.spoolItems(tenant, producer, items, terms)
+	results := svc.spoolItems(tenant, producer, items, options)
 	svc.WakeDrain() // maintenance may have ended since the caller checked
 	svc.countPush(results)
 	return results, svc.AwaitAll(ctx)
 }
 
 // spoolItems assigns ids and appends the items to the log.
-func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem, terms []Terms) []PushResult {
+func (svc *Service) spoolItems(
+	tenant queend.ID, producer *string, items []PushItem, options []MessageOptions,
+) []PushResult {
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
 	var id queend.ID
@@ -43,7 +45,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 	for i := range items {
 		id = svc.NextMessageID(id, 0)
 		it, m := &items[i], svc.spoolMessage(&items[i], cmp.Or(items[i].id, id), producer)
-		terms[i].SetOn(m)
+		options[i].SetOn(m)
 		results[i] = PushResult{Status: PushBuffered, ID: m.ID, TxnID: m.TxnID, Queue: it.Queue, Offset: queend.NoOffset}
 		if reason := svc.spoolable(m, encrypts[i]); reason != "" {
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason

@@ -43,8 +43,8 @@ type plannedItem struct {
 	txn       []byte
 	hash      uint64 // segment.Hash of txn
 	id        queend.ID
-	payload   []byte // as stored
-	terms     Terms  // as stored
+	payload   []byte         // as stored
+	options   MessageOptions // as stored
 	encrypted bool
 }
 

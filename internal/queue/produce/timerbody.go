@@ -9,7 +9,7 @@ import (
 )
 
 // TimerBody is the part of a timer that does not stay in memory. It is stored as one message of
-// state.TimersQueue, which has the id, transaction id, trace id, producer, headers, terms and encryption
+// state.TimersQueue, which has the id, transaction id, trace id, producer, headers, options and encryption
 // flag of the message that the timer will push, and this payload:
 //
 //	| version u8 = 1 | encrypted by the client u8 | partition: length, bytes

@@ -36,7 +36,7 @@ const lookupRounds = 256
 
 // Run drops all overflow, in short holds of the lock.
 func (svc *Capacity) Run() (err error) {
-	lookup := svc.store.NewLocalLookup().For(engine.JobOverflow)
+	lookup := svc.store.NewLocalLookup().For(engine.TaskOverflow)
 	defer lookup.Release()
 	var unreadable error // which must not stop the dropping
 	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
@@ -44,7 +44,7 @@ func (svc *Capacity) Run() (err error) {
 			lookup.Release()
 		}
 		unreadable = cmp.Or(unreadable, svc.readUnread())
-		svc.LockedFor(engine.JobOverflow, func() {
+		svc.LockedFor(engine.TaskOverflow, func() {
 			for _, b := range svc.overfull {
 				svc.ContinueSweep(b)
 			}
@@ -53,7 +53,7 @@ func (svc *Capacity) Run() (err error) {
 		})
 		err = lookup.Load()
 	}
-	svc.LockedFor(engine.JobOverflow, func() { svc.readFailed = err != nil })
+	svc.LockedFor(engine.TaskOverflow, func() { svc.readFailed = err != nil })
 	return cmp.Or(err, unreadable)
 }
 

@@ -29,7 +29,7 @@ const (
 // Expire frees the room of the expired messages in crowded queues. An unreadable partition does not stop it.
 func (svc *Capacity) Expire() (err error) {
 	if !svc.Plans() {
-		svc.LockedFor(engine.JobOverflow, svc.markUnread)
+		svc.LockedFor(engine.TaskOverflow, svc.markUnread)
 		return nil
 	}
 	due := svc.dueForExpiry()
@@ -37,28 +37,28 @@ func (svc *Capacity) Expire() (err error) {
 		err = cmp.Or(err, svc.expire(id))
 	}
 	if len(due) > 0 {
-		svc.Report(engine.JobOverflow, err)
+		svc.Report(engine.TaskOverflow, err)
 	}
 	return err
 }
 
 func (svc *Capacity) markUnread() {
 	for q, b := range svc.backlogs {
-		b.unread = q.HasTerms()
+		b.unread = q.HasOptions()
 	}
 }
 
 // readUnread is Expire for Run, which would otherwise drop living messages to make room for expired ones.
 func (svc *Capacity) readUnread() error {
 	var unread []*backlog
-	svc.LockedFor(engine.JobOverflow, func() {
+	svc.LockedFor(engine.TaskOverflow, func() {
 		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.IsSweeping(b) })
 	})
 	if len(unread) == 0 {
 		return nil
 	}
 	err := svc.Expire()
-	svc.LockedFor(engine.JobOverflow, func() {
+	svc.LockedFor(engine.TaskOverflow, func() {
 		for _, b := range unread {
 			b.unread = svc.Stopping()
 		}
@@ -69,11 +69,11 @@ func (svc *Capacity) readUnread() error {
 // dueForExpiry lists the partitions with lifetimes that are unread or over, in order, so that a simulation writes the
 // same records in every run.
 func (svc *Capacity) dueForExpiry() (due []queend.PartitionID) {
-	svc.LockedFor(engine.JobOverflow, func() {
+	svc.LockedFor(engine.TaskOverflow, func() {
 		now, seen := svc.Now(), 0
 		for _, b := range slices.Collect(maps.Values(svc.backlogs)) {
 			svc.update(b)
-			if !b.queue.HasTerms() || !b.crowded(now) {
+			if !b.queue.HasOptions() || !b.crowded(now) {
 				continue
 			}
 			for id, s := range b.shares {
@@ -112,7 +112,7 @@ func (s *share) needsRead(now int64) bool {
 
 // withShare calls do under the lock, if the partition still has a backlog that is counted.
 func (svc *Capacity) withShare(id queend.PartitionID, do func(*backlog, *share)) {
-	svc.LockedFor(engine.JobOverflow, func() {
+	svc.LockedFor(engine.TaskOverflow, func() {
 		svc.countChanged()
 		if p := svc.State.Partitions.Get(id); p != nil {
 			if b := svc.backlogs[p.Queue]; b != nil && b.shares[id] != nil {

@@ -20,7 +20,7 @@ type jobExpiries struct {
 	next   int64                   // at most the earliest of those
 }
 
-func (x *jobExpiries) note(off queend.Offset, expiry int64) {
+func (x *jobExpiries) annotation(off queend.Offset, expiry int64) {
 	block := off - off%readMessages
 	if known, has := x.blocks[block]; has {
 		expiry = min(expiry, known)
@@ -113,13 +113,13 @@ func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, 
 	edit, files := pos.EditJobs(g, p), p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
-		note, cancelled := svc.State.CancelOf(p, g, m.Offset)
+		annotation, cancelled := svc.State.CancelOf(p, g, m.Offset)
 		switch job := pos.Cursor.Jobs().At(m.Offset); {
 		case job == nil || m.Offset < p.Start:
 		case state.Expiry(m) > rec.Timestamp || job.Leased(rec.Timestamp):
-			s.expiries.note(m.Offset, state.Expiry(m))
+			s.expiries.annotation(m.Offset, state.Expiry(m))
 		case cancelled:
-			outcome.For(svc.Engine, rec, g).Add(outcome.CancelledBy(&note, p, &job.JobState))
+			outcome.For(svc.Engine, rec, g).Add(outcome.CancelledBy(&annotation, p, &job.JobState))
 			edit.Finish(m.Offset, m.Offset+1)
 		case files && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
 		default:

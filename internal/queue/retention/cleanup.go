@@ -62,7 +62,7 @@ func (svc *Service) mayRemove(p *state.Partition, now int64) bool {
 			return false
 		}
 	}
-	return !svc.State.HasStreamState(p) && !svc.State.NeedsShelf(p)
+	return !svc.State.HasStreamState(p) && !svc.State.NeedsOutcomePartition(p)
 }
 
 // groupNeeds reports whether a group would lose something if an empty partition were replaced by a new one, on which it

@@ -21,7 +21,7 @@ func (svc *Service) watchDeadLetters(q *state.Queue) {
 // expireDeadLetters removes the dead letters that are older than deadLetterRetentionSeconds.
 func (svc *Service) expireDeadLetters() {
 	for more := svc.Plans(); more; {
-		svc.LockedFor(engine.JobRetention, func() {
+		svc.LockedFor(engine.TaskRetention, func() {
 			rec, left := svc.Begin(), expireStep
 			for _, q := range slices.SortedFunc(maps.Keys(svc.expiring), state.CompareQueues) {
 				limit := q.Options.DeadLetterRetentionSeconds * state.Second

@@ -15,7 +15,7 @@ const lineInterval = state.Minute
 // one, it keeps to lineInterval.
 func (c *LossCounter) Log(final bool) {
 	var lines []account
-	c.LockedFor(engine.JobLosses, func() {
+	c.LockedFor(engine.TaskLosses, func() {
 		now := c.Now()
 		c.settleExpired(now)
 		c.settleExpiredJobs(now)

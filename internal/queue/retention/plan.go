@@ -21,7 +21,7 @@ func (svc *Service) retainStep(step []queend.PartitionID) error {
 	}
 	// An unreadable file must still expire, even if it is needed to count exactly what a group loses.
 	if err != nil && svc.tryStep(step, false) != nil {
-		svc.LockedFor(engine.JobRetention, func() { svc.Due = append(svc.Due, step...) })
+		svc.LockedFor(engine.TaskRetention, func() { svc.Due = append(svc.Due, step...) })
 	}
 	return err
 }

@@ -42,7 +42,7 @@ type Service struct {
 // New returns a Service.
 func New(e *engine.Engine, st *store.Store, losses *LossCounter) *Service {
 	return &Service{
-		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.JobRetention),
+		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.TaskRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
 		timers: pageTimers{byPage: map[queend.PartitionID]*pageTimer{}},
 	}
@@ -89,7 +89,7 @@ func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
 	const step = pageStep * state.PageSize
 	for more := true; more; {
 		var some []queend.PartitionID
-		svc.LockedFor(engine.JobRetention, func() { some = svc.timers.take(svc.Now(), step) })
+		svc.LockedFor(engine.TaskRetention, func() { some = svc.timers.take(svc.Now(), step) })
 		pages = append(pages, some...)
 		more = len(some) == step
 	}
@@ -99,7 +99,7 @@ func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
 
 // dueIn returns the partitions of some pages that are due, and sets the timers again for the others.
 func (svc *Service) dueIn(pages []queend.PartitionID) (due []queend.PartitionID) {
-	svc.LockedFor(engine.JobRetention, func() {
+	svc.LockedFor(engine.TaskRetention, func() {
 		now := svc.Now()
 		for _, page := range pages {
 			next := state.Never
@@ -195,10 +195,10 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	svc.Tick(engine.JobRetention)
+	svc.Tick(engine.TaskRetention)
 	held, began := false, int64(0)
-	svc.LockedFor(engine.JobRetention, func() { held, began = svc.State.Held(), svc.Now() })
-	defer svc.LockedFor(engine.JobRetention, func() { svc.store.NoteRetention(began) })
+	svc.LockedFor(engine.TaskRetention, func() { held, began = svc.State.Held(), svc.Now() })
+	defer svc.LockedFor(engine.TaskRetention, func() { svc.store.NoteRetention(began) })
 	if held {
 		return
 	}
@@ -206,7 +206,7 @@ func (svc *Service) Run() {
 	svc.expireDeadLetters()
 	var due []queend.PartitionID
 	var queues []*state.Queue
-	svc.LockedFor(engine.JobRetention, func() {
+	svc.LockedFor(engine.TaskRetention, func() {
 		queues = slices.Collect(maps.Keys(svc.groups))
 		clear(svc.groups)
 		if pending, _ := svc.State.SpoolPartitions(); pending != nil {
@@ -217,7 +217,7 @@ func (svc *Service) Run() {
 	for _, q := range queues {
 		svc.listBlocked(q)
 	}
-	svc.LockedFor(engine.JobRetention, func() {
+	svc.LockedFor(engine.TaskRetention, func() {
 		for _, q := range slices.SortedFunc(maps.Keys(svc.deadLetters), state.CompareQueues) {
 			if q.DeadLetterPartition != nil {
 				svc.listDue(q.DeadLetterPartition)
@@ -230,7 +230,7 @@ func (svc *Service) Run() {
 
 	var failed error
 	late := svc.store.After(svc.Config.RetentionMS * state.Millisecond / 2)
-	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, late)
+	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, late)
 	retain := func(ids []queend.PartitionID) {
 		for step := range slices.Chunk(ids, retainStep) {
 			failed = cmp.Or(failed, svc.retainStep(step))
@@ -246,7 +246,7 @@ func (svc *Service) Run() {
 			retain(svc.dueIn(some))
 		}
 	}
-	svc.Report(engine.JobRetention, failed)
+	svc.Report(engine.TaskRetention, failed)
 }
 
 // watchAll sets the timers of all partitions in the first round, so that the start need not wait for that.
@@ -255,8 +255,8 @@ func (svc *Service) watchAll() {
 		return
 	}
 	svc.watchesAll = true
-	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, nil)
-	svc.LockedFor(engine.JobRetention, func() {
+	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, nil)
+	svc.LockedFor(engine.TaskRetention, func() {
 		seen := 0
 		for p := range svc.State.Partitions.AllViews() {
 			svc.review(p)
@@ -274,9 +274,9 @@ func (svc *Service) watchAll() {
 
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
-	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, nil)
+	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, nil)
 	for walk, more := q.Walk(), true; more && !svc.Stopping(); {
-		svc.LockedFor(engine.JobRetention, func() {
+		svc.LockedFor(engine.TaskRetention, func() {
 			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
 				if p.RetentionBlocked {
 					svc.listDue(p)

@@ -20,9 +20,9 @@ func (r *rig) inTurn() bool {
 }
 
 // turn runs f in a turn of its own.
-func (r *rig) turn(f func(*Turn)) {
+func (r *rig) inBatch(f func(*CommitBatch)) {
 	r.Helper()
-	t := r.b.BeginTurn()
+	t := r.b.BeginCommitBatch()
 	f(t)
 	r.must(t.End())
 }
@@ -31,7 +31,7 @@ func (r *rig) storeEitherWay(items []produce.PushItem) (results []produce.PushRe
 	r.Helper()
 	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.turn(func(t *Turn) { results, err = t.Push(context.Background(), state.DefaultTenant, nil, items) })
+		r.inBatch(func(t *CommitBatch) { results, err = t.Push(context.Background(), state.DefaultTenant, nil, items) })
 	}
 	if err == engine.ErrMustWait {
 		return r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
@@ -43,7 +43,9 @@ func (r *rig) ackEitherWay(group string, items []consume.AckItem) (results []con
 	r.Helper()
 	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.turn(func(t *Turn) { results, err = t.Ack(context.Background(), state.DefaultTenant, group, items) })
+		r.inBatch(func(t *CommitBatch) {
+			results, err = t.Ack(context.Background(), state.DefaultTenant, group, items)
+		})
 	}
 	if err == engine.ErrMustWait {
 		return r.b.Consumer.Ack(context.Background(), state.DefaultTenant, group, items)
@@ -70,7 +72,7 @@ type polled struct {
 func (r *rig) newPoll(req consume.PopRequest) *polled {
 	r.Helper()
 	q := &polled{r: r, looks: make(chan struct{}, 1)}
-	r.turn(func(t *Turn) {
+	r.inBatch(func(t *CommitBatch) {
 		q.Poll, q.err = t.Pop(&req, func() {
 			select {
 			case q.looks <- struct{}{}:
@@ -87,7 +89,7 @@ func (q *polled) next() (res *consume.PopResult, done bool, err error) {
 	if q.err != nil {
 		return nil, true, q.err
 	}
-	q.r.turn(func(t *Turn) { res, done, err = t.Next(q.Poll) })
+	q.r.inBatch(func(t *CommitBatch) { res, done, err = t.Next(q.Poll) })
 	return res, done, err
 }
 
@@ -130,13 +132,13 @@ func TestAPushWakesAPollWithinItsTurn(t *testing.T) {
 	if _, done, err := q.next(); done || err != nil {
 		t.Fatalf("done %v, %v", done, err)
 	}
-	r.turn(func(turn *Turn) {
-		_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+	r.inBatch(func(batch *CommitBatch) {
+		_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
 		r.must(err)
 		if !q.told() {
 			t.Fatal("the poll was not told")
 		}
-		res, done, err := turn.Next(q.Poll)
+		res, done, err := batch.Next(q.Poll)
 		r.must(err)
 		if !done || len(res.Messages) != 1 || string(res.Messages[0].TxnID) != "a" {
 			t.Fatalf("done %v with %+v", done, res)
@@ -218,23 +220,23 @@ func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
 	for i := range big[0].Payload {
 		big[0].Payload[i] = '1'
 	}
-	r.turn(func(turn *Turn) {
-		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
+	r.inBatch(func(batch *CommitBatch) {
+		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
+		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("the write budget is full: %v", err)
 		}
 	})
-	r.turn(func(turn *Turn) { // the first one is durable
-		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
+	r.inBatch(func(batch *CommitBatch) { // the first one is durable
+		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
 	})
 	_, err := r.b.Admin.SetMaintenance(context.Background(), true)
 	r.must(err)
-	r.turn(func(turn *Turn) {
-		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
+	r.inBatch(func(batch *CommitBatch) {
+		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("maintenance spools pushes: %v", err)
 		}
 	})
@@ -242,20 +244,20 @@ func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
 
 func TestATurnCountsWhatIsDurable(t *testing.T) {
 	r := newRig(t)
-	turn := r.b.BeginTurn()
-	_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}})
+	batch := r.b.BeginCommitBatch()
+	_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}})
 	r.must(err)
 	if n := r.b.Telemetry.Stats().Counters.PushMessages; n != 0 {
 		t.Errorf("%d messages are counted before they are durable", n)
 	}
-	r.must(turn.End())
+	r.must(batch.End())
 	if n := r.b.Telemetry.Stats().Counters.PushMessages; n != 1 {
 		t.Errorf("%d messages are counted", n)
 	}
 }
 
 func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
-	type more func(*rig, *Turn, *polled)
+	type more func(*rig, *CommitBatch, *polled)
 	f := func(name string, want bool, pushed int, call, parkedOn string, also more) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -267,14 +269,14 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 			if _, done, err := q.next(); done || err != nil {
 				t.Fatalf("done %v, %v", done, err)
 			}
-			r.turn(func(turn *Turn) {
+			r.inBatch(func(batch *CommitBatch) {
 				items := ackCallOf(t, r.part("p").UUID, got.LeaseID.String(), call)
-				_, err := turn.Ack(context.Background(), state.DefaultTenant, got.Group, items)
+				_, err := batch.Ack(context.Background(), state.DefaultTenant, got.Group, items)
 				r.must(err)
 				if also != nil {
-					also(r, turn, q)
+					also(r, batch, q)
 				}
-				if turn.CanWait() != want {
+				if batch.CanWait() != want {
 					t.Errorf("it can wait: %v", !want)
 				}
 			})
@@ -288,15 +290,15 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 	f("the partition has more", false, 3, both, "", nil)
 	f("a message is given back", false, 2, "a=completed b=retry", "", nil)
 	f("nothing is acked", false, 2, "", "", nil)
-	f("the pop has left", false, 2, both, "", func(_ *rig, _ *Turn, q *polled) { q.Leave() })
-	f("a push is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
-		_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "another", Payload: []byte("1")}})
+	f("the pop has left", false, 2, both, "", func(_ *rig, _ *CommitBatch, q *polled) { q.Leave() })
+	f("a push is answered", false, 2, both, "", func(r *rig, batch *CommitBatch, _ *polled) {
+		_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "another", Payload: []byte("1")}})
 		r.must(err)
 	})
-	f("a pop is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
-		q, err := turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "another", Batch: 1}, func() {})
+	f("a pop is answered", false, 2, both, "", func(r *rig, batch *CommitBatch, _ *polled) {
+		q, err := batch.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "another", Batch: 1}, func() {})
 		r.must(err)
-		_, _, err = turn.Next(q)
+		_, _, err = batch.Next(q)
 		r.must(err)
 	})
 }
@@ -306,17 +308,17 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 func TestATurnThatHasEndedKeepsNoPopAlive(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	var ended *Turn
+	var ended *CommitBatch
 	var answer weak.Pointer[consume.PopResult]
-	r.turn(func(turn *Turn) {
+	r.inBatch(func(batch *CommitBatch) {
 		req := parked
-		q, err := turn.Pop(&req, func() {})
+		q, err := batch.Pop(&req, func() {})
 		r.must(err)
-		res, done, err := turn.Next(q)
+		res, done, err := batch.Next(q)
 		if !done || err != nil {
 			t.Fatalf("done %v, %v", done, err)
 		}
-		ended, answer = turn, weak.Make(res)
+		ended, answer = batch, weak.Make(res)
 	})
 	runtime.GC()
 	if answer.Value() != nil {

@@ -8,37 +8,37 @@ import (
 	"queend/internal/disk/codec"
 )
 
-// NoteKind says what a Note is about. Its values are on disk.
-type NoteKind string
+// AnnotationKind says what a JobAnnotation is about. Its values are on disk.
+type AnnotationKind string
 
-// The kinds of notes.
+// The kinds of annotations.
 const (
-	NoteCancel      NoteKind = "cancel"      // the message must not be delivered again (J6)
-	NoteTimerCancel NoteKind = "timerCancel" // the same for one group and the message that a timer will push
-	NoteProgress    NoteKind = "progress"    // what the worker of the message has last reported (J4)
+	Cancellation      AnnotationKind = "cancel"      // the message must not be delivered again (J6)
+	TimerCancellation AnnotationKind = "timerCancel" // the same for one group and the message that a timer will push
+	Progress          AnnotationKind = "progress"    // what the worker of the message has last reported (J4)
 )
 
-// NoteKey identifies a Note.
-type NoteKey struct {
-	Kind  NoteKind       `dump:"kind"`
+// AnnotationKey identifies a JobAnnotation.
+type AnnotationKey struct {
+	Kind  AnnotationKind `dump:"kind"`
 	Queue queend.QueueID `dump:"queue"`
 	At    Address        `dump:"at"`             // zero for a timer
 	Timer string         `dump:"timer,omitzero"` // the key of that timer
 	Group string         `dump:"group"`          // "" cancels for all groups, also for later ones
 }
 
-// Note is what memory keeps about one unfinished message, besides the cursors. A sweep removes it some time after the
-// message, its partition or its queue is gone.
-type Note struct {
-	NoteKey
+// JobAnnotation is what memory keeps about one unfinished message, besides the cursors. A sweep removes it some time
+// after the message, its partition or its queue is gone.
+type JobAnnotation struct {
+	AnnotationKey
 	Time  int64     `dump:"time"`
 	TxnID string    `dump:"transactionId"`
 	ID    queend.ID `dump:"id,omitzero"`    // the lease that has reported progress, or the message id of a timer
 	Value string    `dump:"value,omitzero"` // the progress, which may be encrypted
 }
 
-// key sorts the notes of a kind by queue, partition and offset.
-func (k *NoteKey) key() Key {
+// key sorts the annotations of a kind by queue, partition and offset.
+func (k *AnnotationKey) key() Key {
 	name := binary.BigEndian.AppendUint64(make([]byte, 0, 64), uint64(k.Queue))
 	name = binary.BigEndian.AppendUint64(name, uint64(k.At.Partition))
 	name = binary.BigEndian.AppendUint64(name, uint64(k.At.Offset))
@@ -46,24 +46,24 @@ func (k *NoteKey) key() Key {
 	return Key{Space: string(k.Kind), Name: string(append(append(name, k.Timer...), k.Group...))}
 }
 
-// noteKeyBytes is the length of the numbers with which that key begins.
-const noteKeyBytes = 3*8 + 2
+// annotationKeyBytes is the length of the numbers with which that key begins.
+const annotationKeyBytes = 3*8 + 2
 
 // Fits reports whether the key is short enough to be stored.
-func (k *NoteKey) Fits() bool { return noteKeyBytes+len(k.Timer)+len(k.Group) <= MaxRowKey }
+func (k *AnnotationKey) Fits() bool { return annotationKeyBytes+len(k.Timer)+len(k.Group) <= MaxRowKey }
 
-func noteKeyOf(key Key) NoteKey {
-	fixed, names := []byte(key.Name[:noteKeyBytes]), key.Name[noteKeyBytes:]
+func annotationKeyOf(key Key) AnnotationKey {
+	fixed, names := []byte(key.Name[:annotationKeyBytes]), key.Name[annotationKeyBytes:]
 	number := func(i int) uint64 { return binary.BigEndian.Uint64(fixed[8*i:]) }
 	timerBytes := binary.BigEndian.Uint16(fixed[3*8:])
-	return NoteKey{
-		Kind: NoteKind(key.Space), Queue: queend.QueueID(number(0)),
+	return AnnotationKey{
+		Kind: AnnotationKind(key.Space), Queue: queend.QueueID(number(0)),
 		At:    Address{queend.PartitionID(number(1)), queend.Offset(number(2))},
 		Timer: names[:timerBytes], Group: names[timerBytes:],
 	}
 }
 
-func (k *NoteKey) encode(e *codec.Encoder) {
+func (k *AnnotationKey) encode(e *codec.Encoder) {
 	e.Text(string(k.Kind))
 	e.Uint(uint64(k.Queue))
 	e.Uint(uint64(k.At.Partition))
@@ -72,72 +72,72 @@ func (k *NoteKey) encode(e *codec.Encoder) {
 	e.Text(k.Group)
 }
 
-func (k *NoteKey) decode(d *codec.Decoder) {
-	k.Kind, k.Queue = NoteKind(d.Text()), queend.QueueID(d.Uint())
+func (k *AnnotationKey) decode(d *codec.Decoder) {
+	k.Kind, k.Queue = AnnotationKind(d.Text()), queend.QueueID(d.Uint())
 	k.At = Address{queend.PartitionID(d.Uint()), d.Offset()}
 	k.Timer, k.Group = d.Text(), d.Text()
-	known := k.Kind == NoteCancel || k.Kind == NoteTimerCancel || k.Kind == NoteProgress
+	known := k.Kind == Cancellation || k.Kind == TimerCancellation || k.Kind == Progress
 	valid := known && k.Fits()
 	if d.Err == nil && !valid {
 		d.Fail("a note has an invalid key")
 	}
 }
 
-func (n *Note) encodeFields(e *codec.Encoder) {
+func (n *JobAnnotation) encodeFields(e *codec.Encoder) {
 	e.Int(n.Time)
 	e.Text(n.TxnID)
 	e.ID(n.ID)
 	e.Text(n.Value)
 }
 
-func (n *Note) decodeFields(d *codec.Decoder) {
+func (n *JobAnnotation) decodeFields(d *codec.Decoder) {
 	n.Time, n.TxnID, n.ID, n.Value = d.Int(), d.Text(), d.ID(), d.Text()
 }
 
-func unpackNote(p packed) Note {
-	n := Note{NoteKey: noteKeyOf(p.key())}
+func unpackAnnotation(p packed) JobAnnotation {
+	n := JobAnnotation{AnnotationKey: annotationKeyOf(p.key())}
 	n.decodeFields(&codec.Decoder{Buf: []byte(p.fields())})
 	return n
 }
 
-// NoteSet creates or replaces a note.
-type NoteSet struct{ Note }
+// AnnotationSet creates or replaces an annotation.
+type AnnotationSet struct{ JobAnnotation }
 
-func (v *NoteSet) encode(e *codec.Encoder) {
-	e.Byte(kindNoteSet)
-	v.NoteKey.encode(e)
+func (v *AnnotationSet) encode(e *codec.Encoder) {
+	e.Byte(kindAnnotationSet)
+	v.AnnotationKey.encode(e)
 	v.encodeFields(e)
 }
 
-func (v *NoteSet) decode(d *codec.Decoder) {
-	v.NoteKey.decode(d)
+func (v *AnnotationSet) decode(d *codec.Decoder) {
+	v.AnnotationKey.decode(d)
 	v.decodeFields(d)
 }
 
-func (v *NoteSet) apply(s *State, _ int64) {
+func (v *AnnotationSet) apply(s *State, _ int64) {
 	var fields codec.Encoder
 	v.encodeFields(&fields)
-	if old := s.Notes.set(s, pack(v.key(), string(fields.Buf))); old == "" {
-		s.countCancel(&v.NoteKey, 1)
+	if old := s.JobAnnotations.set(s, pack(v.key(), string(fields.Buf))); old == "" {
+		s.countCancel(&v.AnnotationKey, 1)
 	}
 }
 
-// NoteGone removes a note.
-type NoteGone struct{ NoteKey }
+// AnnotationGone removes an annotation.
+type AnnotationGone struct{ AnnotationKey }
 
-func (v *NoteGone) encode(e *codec.Encoder) {
-	e.Byte(kindNoteGone)
-	v.NoteKey.encode(e)
+func (v *AnnotationGone) encode(e *codec.Encoder) {
+	e.Byte(kindAnnotationGone)
+	v.AnnotationKey.encode(e)
 }
 
-func (v *NoteGone) apply(s *State, _ int64) {
-	if old := s.Notes.remove(s, v.key()); old != "" {
-		s.countCancel(&v.NoteKey, -1)
+func (v *AnnotationGone) apply(s *State, _ int64) {
+	if old := s.JobAnnotations.remove(s, v.key()); old != "" {
+		s.countCancel(&v.AnnotationKey, -1)
 	}
 }
 
-func (s *State) countCancel(k *NoteKey, n int) {
-	if k.Kind != NoteCancel {
+func (s *State) countCancel(k *AnnotationKey, n int) {
+	if k.Kind != Cancellation {
 		return
 	}
 	s.cancels[k.At.Partition] += n
@@ -146,19 +146,19 @@ func (s *State) countCancel(k *NoteKey, n int) {
 	}
 }
 
-// Note returns the note with a key.
-func (s *State) Note(k NoteKey) (n Note, found bool) {
-	if s.Notes.Len() == 0 {
+// JobAnnotation returns the annotation with a key.
+func (s *State) JobAnnotation(k AnnotationKey) (n JobAnnotation, found bool) {
+	if s.JobAnnotations.Len() == 0 {
 		return n, false
 	}
-	return s.Notes.Get(k.key())
+	return s.JobAnnotations.Get(k.key())
 }
 
-// NotesFrom yields the notes of one kind in the order of their keys, beginning at a key. The state must not change
-// meanwhile.
-func (s *State) NotesFrom(first NoteKey) iter.Seq[Note] {
-	return func(yield func(Note) bool) {
-		s.Notes.From(first.key())(func(n Note) bool { return n.Kind == first.Kind && yield(n) })
+// AnnotationsFrom yields the annotations of one kind in the order of their keys, beginning at a key. The state must not
+// change meanwhile.
+func (s *State) AnnotationsFrom(first AnnotationKey) iter.Seq[JobAnnotation] {
+	return func(yield func(JobAnnotation) bool) {
+		s.JobAnnotations.From(first.key())(func(n JobAnnotation) bool { return n.Kind == first.Kind && yield(n) })
 	}
 }
 
@@ -168,13 +168,15 @@ func (s *State) HasCancels(p *Partition) bool {
 }
 
 // Cancels yields one note for each message in [from, end) that is cancelled for a group.
-func (s *State) Cancels(p *Partition, g *Group, from, end queend.Offset) iter.Seq[Note] {
-	return func(yield func(Note) bool) {
+func (s *State) Cancels(p *Partition, g *Group, from, end queend.Offset) iter.Seq[JobAnnotation] {
+	return func(yield func(JobAnnotation) bool) {
 		if !s.HasCancels(p) {
 			return
 		}
 		next := max(from, 0)
-		for n := range s.NotesFrom(NoteKey{Kind: NoteCancel, Queue: p.Queue.ID, At: Address{p.ID, next}}) {
+		for n := range s.AnnotationsFrom(AnnotationKey{
+			Kind: Cancellation, Queue: p.Queue.ID, At: Address{p.ID, next},
+		}) {
 			if n.At.Partition != p.ID || n.At.Offset >= end {
 				return
 			}
@@ -191,7 +193,7 @@ func (s *State) Cancels(p *Partition, g *Group, from, end queend.Offset) iter.Se
 }
 
 // FirstCancel returns the first note that Cancels yields.
-func (s *State) FirstCancel(p *Partition, g *Group, from, end queend.Offset) (first Note, found bool) {
+func (s *State) FirstCancel(p *Partition, g *Group, from, end queend.Offset) (first JobAnnotation, found bool) {
 	for n := range s.Cancels(p, g, from, end) {
 		return n, true
 	}
@@ -199,20 +201,20 @@ func (s *State) FirstCancel(p *Partition, g *Group, from, end queend.Offset) (fi
 }
 
 // CancelOf returns the note that cancels a message for a group.
-func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n Note, found bool) {
+func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n JobAnnotation, found bool) {
 	if !s.HasCancels(p) {
 		return n, false
 	}
-	key := NoteKey{Kind: NoteCancel, Queue: p.Queue.ID, At: Address{p.ID, off}}
-	n, found = s.Note(key)
+	key := AnnotationKey{Kind: Cancellation, Queue: p.Queue.ID, At: Address{p.ID, off}}
+	n, found = s.JobAnnotation(key)
 	if !found {
 		key.Group = g.Name
-		n, found = s.Note(key)
+		n, found = s.JobAnnotation(key)
 	}
 	return n, found
 }
 
-// IsCancelled reports whether CancelOf finds a note.
+// IsCancelled reports whether CancelOf finds an annotation.
 func (s *State) IsCancelled(p *Partition, g *Group, off queend.Offset) bool {
 	_, found := s.CancelOf(p, g, off)
 	return found

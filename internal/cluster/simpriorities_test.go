@@ -20,25 +20,27 @@ const simUrgent = "urgent"
 
 var simUrgentPartitions = []string{"u0", "u1", "u2"}
 
-// simTerms is what the clients of that queue were told.
-type simTerms struct {
+// simOptions is what the clients of that queue were told.
+type simOptions struct {
 	delivered, completed map[string]bool // by transaction id
 	newest               int64           // the latest timestamp of a delivered message, which no broker's clock is behind
 }
 
 func (s *sim) createUrgentQueue() {
-	s.terms = simTerms{delivered: map[string]bool{}, completed: map[string]bool{}}
+	s.priorities = simOptions{delivered: map[string]bool{}, completed: map[string]bool{}}
 	outcome := s.configure(simUrgent, state.Setting{Name: "priorities", Bool: true}, state.Setting{Name: "onExpiry", Text: "deadLetter"})
 	s.check(outcome == simDone, "%s cannot be created", simUrgent)
 }
 
-// simTermsPrefix begins the transaction id of a message with these terms.
-func simTermsPrefix(t produce.Terms) string { return fmt.Sprintf("%d/%d/", t.Priority, t.TTLSeconds) }
+// simOptionsPrefix begins the transaction id of a message with these options.
+func simOptionsPrefix(t produce.MessageOptions) string {
+	return fmt.Sprintf("%d/%d/", t.Priority, t.TTLSeconds)
+}
 
-func (s *sim) pushWithTerms(partition string, terms produce.Terms) simOutcome {
+func (s *sim) pushWithOptions(partition string, options produce.MessageOptions) simOutcome {
 	s.serial++
 	item := produce.PushItem{
-		Queue: simUrgent, Partition: partition, TxnID: fmt.Append(nil, simTermsPrefix(terms), s.serial), Payload: []byte("1"), Terms: terms,
+		Queue: simUrgent, Partition: partition, TxnID: fmt.Append(nil, simOptionsPrefix(options), s.serial), Payload: []byte("1"), Options: options,
 	}
 	return s.request("push with terms", func(ctx context.Context, b *simBroker) error {
 		_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
@@ -46,15 +48,16 @@ func (s *sim) pushWithTerms(partition string, terms produce.Terms) simOutcome {
 	})
 }
 
-func (s *sim) checkTerms(m *segment.Message) {
-	terms := produce.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
-	s.check(strings.HasPrefix(string(m.TxnID), simTermsPrefix(terms)), "FL40: %s has the terms %+v", m.TxnID, terms)
+func (s *sim) checkOptions(m *segment.Message) {
+	options := produce.MessageOptions{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
+	s.check(strings.HasPrefix(string(m.TxnID), simOptionsPrefix(options)), "FL40: %s has the terms %+v", m.TxnID,
+		options)
 }
 
 // completeUrgent pops one partition of that queue and acks it. It returns the messages, if it has got any.
 func (s *sim) completeUrgent(send simSender) []consume.Delivered {
 	var res *consume.PopResult
-	asked := s.terms.newest
+	asked := s.priorities.newest
 	outcome := send("pop by priority", func(ctx context.Context, b *simBroker) (err error) {
 		res, err = b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: simUrgent, Batch: 3, LeaseSeconds: 2})
 		return err
@@ -63,10 +66,10 @@ func (s *sim) completeUrgent(send simSender) []consume.Delivered {
 		return nil
 	}
 	for _, m := range res.Messages {
-		s.checkTerms(m.Message)
+		s.checkOptions(m.Message)
 		s.check(state.Expiry(m.Message) > asked, "FL43: %s is delivered after its expiry", m.TxnID)
-		s.terms.newest = max(s.terms.newest, m.Time)
-		s.terms.delivered[string(m.TxnID)] = true
+		s.priorities.newest = max(s.priorities.newest, m.Time)
+		s.priorities.delivered[string(m.TxnID)] = true
 	}
 	var results []consume.AckResult
 	outcome = send("ack by priority", func(ctx context.Context, b *simBroker) (err error) {
@@ -76,25 +79,25 @@ func (s *sim) completeUrgent(send simSender) []consume.Delivered {
 	})
 	for i, m := range res.Messages {
 		if outcome == simDone && results[i].Success {
-			s.terms.completed[string(m.TxnID)] = true
+			s.priorities.completed[string(m.TxnID)] = true
 		}
 	}
 	return res.Messages
 }
 
-// useTerms pushes more often than it pops, so that messages expire.
-func (s *sim) useTerms() {
+// usePriorities pushes more often than it pops, so that messages expire.
+func (s *sim) usePriorities() {
 	if s.chance(0.25) {
 		s.completeUrgent(s.request)
 		return
 	}
-	s.pushWithTerms(simPick(s, simUrgentPartitions), produce.Terms{Priority: simPick(s, []int32{0, 0, 3, 9}), TTLSeconds: s.random.Int32N(3)})
+	s.pushWithOptions(simPick(s, simUrgentPartitions), produce.MessageOptions{Priority: simPick(s, []int32{0, 0, 3, 9}), TTLSeconds: s.random.Int32N(3)})
 }
 
-// auditTerms checks that the group has passed only messages that it has acked, and expired ones, each of which is
+// auditPriorities checks that the group has passed only messages that it has acked, and expired ones, each of which is
 // a dead letter once (FL44, FL45).
-func (s *sim) auditTerms() {
-	if s.terms.delivered == nil {
+func (s *sim) auditPriorities() {
+	if s.priorities.delivered == nil {
 		return
 	}
 	filed, tenant := map[string]int{}, state.DefaultTenant
@@ -123,8 +126,8 @@ func (s *sim) auditTerms() {
 
 // checkFate checks one message, given where its group stands.
 func (s *sim) checkFate(m *segment.Message, next queend.Offset, filed map[string]int) {
-	s.checkTerms(m)
-	delivered, completed := s.terms.delivered[string(m.TxnID)], s.terms.completed[string(m.TxnID)]
+	s.checkOptions(m)
+	delivered, completed := s.priorities.delivered[string(m.TxnID)], s.priorities.completed[string(m.TxnID)]
 	n, possible := filed[string(m.TxnID)], false
 	switch {
 	case m.Offset >= next:
@@ -137,7 +140,7 @@ func (s *sim) checkFate(m *segment.Message, next queend.Offset, filed map[string
 	s.check(possible, "FL45: %s at %d was filed %d times; delivered: %t, completed: %t, the group is at %d", m.TxnID, m.Offset, n, delivered, completed, next)
 }
 
-// The new leader knows the terms from following the log, and after the restart from a checkpoint.
+// The new leader knows the options from following the log, and after the restart from a checkpoint.
 func TestScriptedANewLeaderKeepsToTheTermsFL37FL43(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
@@ -145,8 +148,8 @@ func TestScriptedANewLeaderKeepsToTheTermsFL37FL43(t *testing.T) {
 				s.do(func() {
 					s.createUrgentQueue()
 					s.completeUrgent(s.request) // registers the group
-					for i, terms := range []produce.Terms{{TTLSeconds: 1}, {}, {}, {}, {Priority: 3, TTLSeconds: 3600}, {Priority: 9}} {
-						s.check(s.pushWithTerms(simUrgentPartitions[i%3], terms) == simDone, "a push has failed")
+					for i, options := range []produce.MessageOptions{{TTLSeconds: 1}, {}, {}, {}, {Priority: 3, TTLSeconds: 3600}, {Priority: 9}} {
+						s.check(s.pushWithOptions(simUrgentPartitions[i%3], options) == simDone, "a push has failed")
 					}
 				})
 				s.replaceLeader(first, restart)
@@ -159,7 +162,7 @@ func TestScriptedANewLeaderKeepsToTheTermsFL37FL43(t *testing.T) {
 						}
 					}
 					s.check(strings.Join(order, " ") == "u2:0 u2:1 u1:0 u1:1 u0:1", "FL37, FL43: the new leader has delivered %v", order)
-					s.auditTerms()
+					s.auditPriorities()
 				})
 			})
 		})

@@ -13,8 +13,8 @@ import (
 	"queend/internal/engine"
 )
 
-// withTerms returns a broker whose queue q has a dead letter, a message and a timer with priorities.
-func withTerms(t *testing.T) *testBroker {
+// withOptions returns a broker whose queue q has a dead letter, a message and a timer with priorities.
+func withOptions(t *testing.T) *testBroker {
 	s := newTestBroker(t)
 	s.do("queue configure q -create priorities=true")
 	s.do("push q -partition p -id dead -priority 3 1")
@@ -25,8 +25,8 @@ func withTerms(t *testing.T) *testBroker {
 	return s
 }
 
-// wantTerms checks that the commands show what withTerms has stored.
-func (s *testBroker) wantTerms() {
+// wantOptions checks that the commands show what withOptions has stored.
+func (s *testBroker) wantOptions() {
 	s.Helper()
 	s.contains(s.do("peek q"), "PRIORITY", "EXPIRES")
 	s.contains(s.do("peek q -n 1 -json"), `"priority":9,"expiresAt":"20`)
@@ -38,8 +38,8 @@ func (s *testBroker) wantTerms() {
 
 func TestCommandsSetAndShowPrioritiesAndLifetimes(t *testing.T) {
 	t.Parallel()
-	s := withTerms(t)
-	s.wantTerms()
+	s := withOptions(t)
+	s.wantOptions()
 	s.contains(s.do("group show g q"), "PRIORITY")
 	s.do("push plain 1")
 	assert.Equal(t, strings.Join(strings.Fields(s.do("peek plain"))[:7], " "), "CREATED PARTITION OFFSET STATUS TRANSACTION ID PAYLOAD")
@@ -52,12 +52,12 @@ func TestCommandsSetAndShowPrioritiesAndLifetimes(t *testing.T) {
 func TestAnImportKeepsPrioritiesAndLifetimes(t *testing.T) {
 	t.Parallel()
 	for _, option := range []string{"true", "false"} {
-		source, target := withTerms(t), newTestBroker(t)
+		source, target := withOptions(t), newTestBroker(t)
 		source.do("queue configure q priorities=" + option)
 		begun := time.Now()
 		target.importLines(source.do("export"))
 		took := time.Since(begun)
-		target.wantTerms()
+		target.wantOptions()
 		assert.Equal(t, strings.Contains(target.do("export"), `"priorities":true`), option == "true")
 		expiry := func(s *testBroker) time.Time { return s.timeIn(s.lines(s.do("peek q -n 1 -json"))[0], "expiresAt") }
 		later := expiry(target).Sub(expiry(source))

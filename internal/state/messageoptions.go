@@ -6,10 +6,10 @@ import (
 	"queend/segment"
 )
 
-// The terms of a message are its priority and its lifetime. They are stored with the message. So that no
-// decision needs a disk read, each partition also notes where the last messages with terms are (FL39).
+// The options of a message are its priority and its lifetime. They are stored with the message. So that no
+// decision needs a disk read, each partition also notes where the last messages with options are (FL39).
 
-// The limits of the terms (FL35, FL42).
+// The limits of the options (FL35, FL42).
 const (
 	MaxPriority   = 9
 	MaxTTLSeconds = 365 * 24 * 3600
@@ -23,15 +23,15 @@ func Expiry(m *segment.Message) int64 {
 	return m.Time + int64(m.TTLSeconds)*Second
 }
 
-// TermEnds has the offsets after the last messages of a partition that have terms, or 0 where there is none.
-type TermEnds struct {
+// OptionEnds has the offsets after the last messages of a partition that have options, or 0 where there is none.
+type OptionEnds struct {
 	Expiring queend.Offset               `dump:"expiring"`
 	Urgent   *[MaxPriority]queend.Offset `dump:"urgent"` // by priority minus one; nil if all are 0
 }
 
 // PriorityFrom returns the highest priority among the messages from an offset on (FL36).
 func (p *Partition) PriorityFrom(from queend.Offset) uint8 {
-	if urgent := p.Queue.termEnds[p.ID].Urgent; urgent != nil {
+	if urgent := p.Queue.optionEnds[p.ID].Urgent; urgent != nil {
 		for priority := uint8(MaxPriority); priority > 0; priority-- {
 			if urgent[priority-1] > from {
 				return priority
@@ -41,23 +41,23 @@ func (p *Partition) PriorityFrom(from queend.Offset) uint8 {
 	return 0
 }
 
-// HasTerms reports whether a retained message of the queue has terms.
-func (q *Queue) HasTerms() bool { return len(q.termEnds) > 0 }
+// HasOptions reports whether a retained message of the queue has options.
+func (q *Queue) HasOptions() bool { return len(q.optionEnds) > 0 }
 
 // ExpiresFrom reports whether a message from an offset on has a lifetime.
 func (p *Partition) ExpiresFrom(from queend.Offset) bool {
-	return p.Queue.termEnds[p.ID].Expiring > from
+	return p.Queue.optionEnds[p.ID].Expiring > from
 }
 
-// noteTerms notes the terms of messages that have been appended. Nothing pops the partitions that hold dead
+// noteOptions notes the options of messages that have been appended. Nothing pops the partitions that hold dead
 // letters and timers.
-func (p *Partition) noteTerms(v *Pushed) {
+func (p *Partition) noteOptions(v *Pushed) {
 	if !p.Listed || p.Queue.IsInternal() {
 		return
 	}
-	ends, d := p.Queue.termEnds[p.ID], codec.Decoder{Buf: v.Raw}
+	ends, d := p.Queue.optionEnds[p.ID], codec.Decoder{Buf: v.Raw}
 	for end := v.First + 1; len(d.Buf) > 0; end++ {
-		priority, ttl := codec.ReadTerms(&d)
+		priority, ttl := codec.ReadOptions(&d)
 		if ttl != 0 {
 			ends.Expiring = end
 		}
@@ -69,32 +69,32 @@ func (p *Partition) noteTerms(v *Pushed) {
 		}
 		ends.Urgent[min(priority, MaxPriority)-1] = end
 	}
-	p.setTermEnds(ends)
+	p.setOptionEnds(ends)
 }
 
-func (p *Partition) setTermEnds(ends TermEnds) {
-	if p.Queue.termEnds == nil {
-		p.Queue.termEnds = map[queend.PartitionID]TermEnds{}
+func (p *Partition) setOptionEnds(ends OptionEnds) {
+	if p.Queue.optionEnds == nil {
+		p.Queue.optionEnds = map[queend.PartitionID]OptionEnds{}
 	}
-	p.Queue.termEnds[p.ID] = ends
+	p.Queue.optionEnds[p.ID] = ends
 }
 
-// trimTermEnds forgets the ends once no retained message has terms.
-func (p *Partition) trimTermEnds() {
+// trimOptionEnds forgets the ends once no retained message has options.
+func (p *Partition) trimOptionEnds() {
 	if !p.ExpiresFrom(p.Start) && p.PriorityFrom(p.Start) == 0 {
-		delete(p.Queue.termEnds, p.ID)
+		delete(p.Queue.optionEnds, p.ID)
 	}
 }
 
-// TermEndsSet restores the TermEnds of a partition from a checkpoint. In the log they follow from Pushed, and
-// this event occurs only without a partition, to raise the data format before the spool gets a message with terms.
-type TermEndsSet struct {
+// OptionEndsSet restores the OptionEnds of a partition from a checkpoint. In the log they follow from Pushed, and
+// this event occurs only without a partition, where version 0.4.0 wrote it to raise the data format.
+type OptionEndsSet struct {
 	Partition queend.PartitionID `dump:"partition"`
-	TermEnds
+	OptionEnds
 }
 
-func (v *TermEndsSet) encode(e *codec.Encoder) {
-	e.Byte(kindTermEndsSet)
+func (v *OptionEndsSet) encode(e *codec.Encoder) {
+	e.Byte(kindOptionEndsSet)
 	e.Uint(uint64(v.Partition))
 	e.Offset(v.Expiring)
 	e.Bool(v.Urgent != nil)
@@ -105,7 +105,7 @@ func (v *TermEndsSet) encode(e *codec.Encoder) {
 	}
 }
 
-func (v *TermEndsSet) decode(d *codec.Decoder) {
+func (v *OptionEndsSet) decode(d *codec.Decoder) {
 	v.Partition = queend.PartitionID(d.Uint())
 	v.Expiring = d.Offset()
 	if d.Bool() {
@@ -116,9 +116,9 @@ func (v *TermEndsSet) decode(d *codec.Decoder) {
 	}
 }
 
-func (v *TermEndsSet) apply(s *State, _ int64) {
+func (v *OptionEndsSet) apply(s *State, _ int64) {
 	if p := s.Partitions.Get(v.Partition); p != nil {
 		s.touchPartition(p)
-		p.setTermEnds(v.TermEnds)
+		p.setOptionEnds(v.OptionEnds)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"queend/internal/queue/produce"
 )
 
-// The terms of a message are its priority and its lifetime (FL35-FL46).
+// The options of a message are its priority and its lifetime (FL35-FL46).
 
 const maxTTL = 31_536_000
 
@@ -24,8 +24,8 @@ func (m *model) accept(it pushItem) pushItem {
 	return it
 }
 
-// refusesTerms reports whether a request with these messages gets 400 (FL35, FL42).
-func (m *model) refusesTerms(items []pushItem, timers []timerItem) bool {
+// refusesOptions reports whether a request with these messages gets 400 (FL35, FL42).
+func (m *model) refusesOptions(items []pushItem, timers []timerItem) bool {
 	bad := func(it pushItem) bool {
 		it = m.accept(it)
 		return it.Priority < 0 || it.Priority > 9 || it.TTL < 0 || it.TTL > maxTTL
@@ -33,14 +33,14 @@ func (m *model) refusesTerms(items []pushItem, timers []timerItem) bool {
 	return slices.ContainsFunc(items, bad) || slices.ContainsFunc(timers, func(t timerItem) bool { return !t.Cancel && bad(t.Message) })
 }
 
-func (it pushItem) terms() produce.Terms {
-	return produce.Terms{Priority: it.Priority, TTLSeconds: it.TTL}
+func (it pushItem) options() produce.MessageOptions {
+	return produce.MessageOptions{Priority: it.Priority, TTLSeconds: it.TTL}
 }
 
 // priorityFrom returns the highest priority among the messages from an offset on (FL36).
 func (p *mPart) priorityFrom(from int) (highest int32) {
 	for off := from; off < p.end() && p.q.opts.Priorities; off++ {
-		highest = max(highest, p.msgs[off].terms.Priority)
+		highest = max(highest, p.msgs[off].options.Priority)
 	}
 	return highest
 }
@@ -74,10 +74,10 @@ func (m *model) checkPriorities(c *popCall, gps []groupPartition, offers []offer
 
 // expiry returns the time from which no claim delivers a message (FL42, FL43).
 func (msg *mMsg) expiry() int64 {
-	if msg.terms.TTLSeconds == 0 {
+	if msg.options.TTLSeconds == 0 {
 		return math.MaxInt64
 	}
-	return msg.time + int64(msg.terms.TTLSeconds)*second
+	return msg.time + int64(msg.options.TTLSeconds)*second
 }
 
 // passed returns the cursor after it has passed the messages up to an offset without an ack (R9). The rest of their

@@ -15,46 +15,47 @@ import (
 	"queend/test/fusedisk"
 )
 
-// termsQueue has priorities, and files its expired messages.
-const termsQueue = "terms"
+// priorityQueue has priorities, and files its expired messages.
+const priorityQueue = "terms"
 
-// withTerms returns a message whose transaction id says its priority and its lifetime.
-func withTerms(queue, part, name string, priority, ttlSeconds int) item {
+// withOptions returns a message whose transaction id says its priority and its lifetime.
+func withOptions(queue, part, name string, priority, ttlSeconds int) item {
 	return item{queue, part, fmt.Sprintf("terms-%d-%d-%s", priority, ttlSeconds, name)}
 }
 
-// termsOf returns the terms that a transaction id says, if it is from withTerms.
-func termsOf(txn string) (t produce.Terms) {
+// optionsOf returns the options that a transaction id says, if it is from withOptions.
+func optionsOf(txn string) (t produce.MessageOptions) {
 	if _, err := fmt.Sscanf(txn, "terms-%d-%d-", &t.Priority, &t.TTLSeconds); err != nil {
-		return produce.Terms{}
+		return produce.MessageOptions{}
 	}
 	return t
 }
 
 // TestPowerCutWhileMessagesHaveTerms has a script of its own, in which a spooled message is the first that has
-// terms.
+// options.
 func TestPowerCutWhileMessagesHaveTerms(t *testing.T) {
 	m := newMount(t, fusedisk.ChangesOnly)
 	for i, mode := range modes {
-		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync, writerOf(i), useTerms) })
+		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync, writerOf(i), useOptions) })
 	}
 }
 
-// useTerms leaves priorities in a checkpoint, in the log after it and in both, and passes expired messages that are
+// useOptions leaves priorities in a checkpoint, in the log after it and in both, and passes expired messages that are
 // on disk and in memory.
-func useTerms(s *session) {
+func useOptions(s *session) {
 	s.do(call{Op: "spool", On: true})
-	s.do(call{Op: "push", Items: []item{withTerms(spooledQueue, "p", "spooled", 0, distant)}})
+	s.do(call{Op: "push", Items: []item{withOptions(spooledQueue, "p", "spooled", 0, distant)}})
 	s.do(call{Op: "spool", On: false})
 	s.do(call{Op: "drain"})
-	s.do(call{Op: "configure", Queue: termsQueue})
+	s.do(call{Op: "configure", Queue: priorityQueue})
 	s.do(call{Op: "push", Items: []item{
-		withTerms(termsQueue, "late", "a", 0, 1), withTerms(termsQueue, "late", "b", 1, 1), withTerms(termsQueue, "raised", "c", 2, 0),
-		withTerms(termsQueue, "middle", "d", 5, distant), {termsQueue, "top", "e"}, withTerms(termsQueue, "top", "f", 9, 0),
+		withOptions(priorityQueue, "late", "a", 0, 1), withOptions(priorityQueue, "late", "b", 1, 1), withOptions(priorityQueue, "raised", "c", 2, 0),
+		withOptions(priorityQueue, "middle", "d", 5, distant), {priorityQueue, "top", "e"}, withOptions(priorityQueue, "top", "f", 9, 0),
 	}})
 	s.checkpoint()
 	s.do(call{Op: "push", Items: []item{
-		withTerms(termsQueue, "late", "g", 0, 1), {termsQueue, "late", "h"}, withTerms(termsQueue, "raised", "i", 7, 0),
+		withOptions(priorityQueue, "late", "g", 0, 1), {priorityQueue, "late", "h"}, withOptions(priorityQueue,
+			"raised", "i", 7, 0),
 	}})
 	s.advance(2)
 	if got := s.do(call{Op: "pass-expired"}).N; got != 3 {
@@ -66,26 +67,26 @@ func useTerms(s *session) {
 
 // passExpired pops the partition with the expired messages, and reports the offset at which it begins.
 func (r *rig) passExpired(ctx context.Context, out *reply) error {
-	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: termsQueue, Pinned: true, Partition: "late", LeaseSeconds: 10})
+	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: priorityQueue, Pinned: true, Partition: "late", LeaseSeconds: 10})
 	if err == nil && len(res.Messages) > 0 {
 		out.N = int64(res.Messages[0].Offset)
 	}
 	return err
 }
 
-// checkTerms checks that each message has kept its terms.
-func (c *checker) checkTerms() {
+// checkMessageOptions checks that each message has kept its options.
+func (c *checker) checkMessageOptions() {
 	for p, s := range c.stored {
 		for _, m := range s.at {
-			got := produce.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
-			if got != termsOf(string(m.TxnID)) {
+			got := produce.MessageOptions{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
+			if got != optionsOf(string(m.TxnID)) {
 				c.fail("%v: %s has the terms %+v", p, m.TxnID, got)
 			}
 		}
 	}
 }
 
-// checkUrgentAndExpired empties termsQueue. The most urgent partition must come first (FL37, FL39), and each message
+// checkUrgentAndExpired empties priorityQueue. The most urgent partition must come first (FL37, FL39), and each message
 // must either be delivered or, if it has expired, be a dead letter once (FL43, FL45).
 func (c *checker) checkUrgentAndExpired() {
 	var want, got []string
@@ -93,7 +94,7 @@ func (c *checker) checkUrgentAndExpired() {
 	for p, s := range c.stored {
 		for _, m := range s.at {
 			switch {
-			case p.queue != termsQueue:
+			case p.queue != priorityQueue:
 			case m.TTLSeconds == 1:
 				want = append(want, "expired "+string(m.TxnID))
 			default:
@@ -104,7 +105,7 @@ func (c *checker) checkUrgentAndExpired() {
 	if len(want) == 0 {
 		return
 	}
-	ctx, queue := context.Background(), termsQueue
+	ctx, queue := context.Background(), priorityQueue
 	for before := uint8(state.MaxPriority); ; {
 		res, err := c.r.b.Consumer.Pop(ctx,
 			consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, AutoAck: true})

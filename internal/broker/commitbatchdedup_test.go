@@ -34,8 +34,8 @@ func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.
 		for _, id := range ids {
 			items = append(items, produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte("1")})
 		}
-		r.turn(func(turn *Turn) {
-			if _, err := turn.Push(t.Context(), state.DefaultTenant, nil, items); err != want {
+		r.inBatch(func(batch *CommitBatch) {
+			if _, err := batch.Push(t.Context(), state.DefaultTenant, nil, items); err != want {
 				t.Errorf("%d ids from %s on: %v, want %v", len(ids), ids[0], err, want)
 			}
 		})

@@ -12,8 +12,8 @@ import (
 	"queend/internal/state"
 )
 
-// termsImport is the part of an importer that deals with priorities and lifetimes.
-type termsImport struct {
+// optionsImport is the part of an importer that deals with priorities and lifetimes.
+type optionsImport struct {
 	withoutPriorities map[string]bool // the imported queues on which the option priorities is off
 	switchedOn        []string        // those on which it is on only for the import
 	keepsPriority     map[string]bool // whether other queues have it, for the timers that name them
@@ -93,8 +93,8 @@ func (m *importer) pushExpiring(items []message) ([]messageResult, error) {
 	return results, err
 }
 
-// finishTerms undoes admitPriority, and waits until no consumer can get a message that had expired.
-func (m *importer) finishTerms() (err error) {
+// finishOptions undoes admitPriority, and waits until no consumer can get a message that had expired.
+func (m *importer) finishOptions() (err error) {
 	for _, queue := range m.switchedOn {
 		err = errors.Join(err, m.setPriorities(queue, false))
 	}

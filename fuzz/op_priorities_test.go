@@ -11,8 +11,8 @@ import (
 	"queend/internal/state"
 )
 
-// addTerms gives an item a priority, a lifetime, both or neither. Now and then one is out of range.
-func (g *gen) addTerms(it *pushItem) {
+// addOptions gives an item a priority, a lifetime, both or neither. Now and then one is out of range.
+func (g *gen) addOptions(it *pushItem) {
 	it.Priority, it.TTL = pick(g.Rand, int32(0), 0, 0, 0, 1, 2, 5, 9), pick(g.Rand, int32(0), 0, 0, 0, 1, 1, 3, 10, 60, maxTTL)
 	switch g.IntN(120) {
 	case 0, 1:
@@ -22,7 +22,7 @@ func (g *gen) addTerms(it *pushItem) {
 	}
 }
 
-func (g *gen) termSettings() []state.Setting {
+func (g *gen) optionSettings() []state.Setting {
 	return []state.Setting{{Name: "priorities", Bool: !g.oneIn(5)}, {Name: "onExpiry", Text: pick(g.Rand, "drop", "deadLetter")}}
 }
 
@@ -45,7 +45,7 @@ func (g *gen) outlive() op {
 		case r.live(now):
 			return ack(consume.Failed, pick(g.Rand, int64(0), 90_000))
 		case l.p.msgs[first].expiry() > now:
-			return advanceOp{1000 * int64(l.p.msgs[first].terms.TTLSeconds)}
+			return advanceOp{1000 * int64(l.p.msgs[first].options.TTLSeconds)}
 		default:
 			c := popCall{Queue: queue, Group: l.g.name, Pinned: true, Part: part}
 			c.Sub, c.Conflation = usual(c.Group)
@@ -55,9 +55,9 @@ func (g *gen) outlive() op {
 	return nil
 }
 
-// terms makes a command that changes the options for terms, or spools messages.
-func (g *gen) terms() op {
-	change := configureOp{Queue: pick(g.Rand, g.queues...), Merge: true, Set: g.termSettings()}
+// options makes a command that changes the options for options, or spools messages.
+func (g *gen) options() op {
+	change := configureOp{Queue: pick(g.Rand, g.queues...), Merge: true, Set: g.optionSettings()}
 	if g.oneIn(2) {
 		return change
 	}
@@ -80,7 +80,7 @@ func (o spoolOp) run(h *harness) error {
 	}
 	got, err := h.b.Producer.Push(h.ctx, nil, state.DefaultTenant, o.Push.Producer, o.Push.requests())
 	var spooled []pushItem
-	if h.m.refusesTerms(o.Push.Items, nil) {
+	if h.m.refusesOptions(o.Push.Items, nil) {
 		err = wantRefusal("spool", err, engine.CodeBadRequest)
 	} else {
 		for _, it := range o.Push.Items {
@@ -116,7 +116,7 @@ func (h *harness) verifyExpired(g *mGroup) error {
 	return nil
 }
 
-// wantNoCommit checks the outcome of a request with bad terms, which may fail for another reason first.
+// wantNoCommit checks the outcome of a request with bad options, which may fail for another reason first.
 func wantNoCommit(committed bool, err error) error {
 	if code := codeOfRefusal(err); code == engine.CodeInternal || code == "" && committed {
 		return fmt.Errorf("a request with bad terms was not refused (error: %w)", err)
