@@ -20,12 +20,12 @@ import (
 
 // followColdRuns tells the model where the cold runs end. Retention and estimates depend on that.
 func (h *harness) followColdRuns() {
-	svc := h.b.Offloader
-	svc.Locked(func() {
+	e := h.b.Engine
+	e.Locked(func() {
 		for _, q := range h.m.queues {
 			for _, p := range q.order {
 				p.coldLasts = nil
-				for _, run := range svc.State.Partition(svc.State.Queue(state.DefaultTenant, q.name), p.name).Cold() {
+				for _, run := range e.State.Partition(e.State.Queue(state.DefaultTenant, q.name), p.name).Cold() {
 					p.coldLasts = append(p.coldLasts, int(run.Last))
 				}
 			}

@@ -119,7 +119,7 @@ func (h *harness) open() error {
 	}
 	h.b = b
 	h.b.Offloader.Eager = h.Offloads
-	h.b.Offloader.State.PackEagerly = h.Packs
+	h.b.Engine.State.PackEagerly = h.Packs
 	h.m.forgetLosses()
 	h.m.forgetRunners()
 	h.m.recallDeliveries()

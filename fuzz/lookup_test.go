@@ -65,11 +65,11 @@ type noteAt struct {
 
 // notes returns those about messages whose partitions exist.
 func (h *harness) annotations() map[noteAt]bool {
-	svc, all := h.b.Offloader, map[noteAt]bool{}
-	svc.Locked(func() {
+	e, all := h.b.Engine, map[noteAt]bool{}
+	e.Locked(func() {
 		for _, kind := range []state.AnnotationKind{state.Cancellation, state.Progress} {
-			for n := range svc.State.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
-				if p := svc.State.Partitions.Peek(n.At.Partition); p != nil {
+			for n := range e.State.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
+				if p := e.State.Partitions.Peek(n.At.Partition); p != nil {
 					all[noteAt{kind, p.Queue.Name, n.Group, place{p.Name, n.At.Offset}}] = true
 				}
 			}
@@ -86,14 +86,14 @@ func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
 		}
 	}
 	h.b.Jobs.Sweep()
-	svc := h.b.Offloader
-	svc.Locked(func() {
-		for _, q := range svc.State.Queues {
-			if owner := q.OutcomeOwner(); owner != 0 && svc.State.Queues[owner] == nil {
+	e := h.b.Engine
+	e.Locked(func() {
+		for _, q := range e.State.Queues {
+			if owner := q.OutcomeOwner(); owner != 0 && e.State.Queues[owner] == nil {
 				err = fmt.Errorf("J5: the outcomes of queue %d are left", owner)
 			}
 		}
-		if n := svc.State.JobAnnotations.Len(); n > 0 {
+		if n := e.State.JobAnnotations.Len(); n > 0 {
 			err = fmt.Errorf("%d notes are left", n)
 		}
 	})

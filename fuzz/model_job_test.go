@@ -336,8 +336,10 @@ func (h *harness) followSweep() error {
 }
 
 func (h *harness) hasPartition(p *mPart) (has bool) {
-	svc := h.b.Offloader
-	svc.Locked(func() { has = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.q.name), p.name) != nil })
+	e := h.b.Engine
+	e.Locked(func() {
+		has = e.State.Partition(e.State.Queue(state.DefaultTenant, p.q.name), p.name) != nil
+	})
 	return has
 }
 

@@ -20,7 +20,8 @@ import (
 
 // Offloader runs the jobs. In a cluster only the leader changes objects, and every member checks that it can read them.
 type Offloader struct {
-	*engine.Engine
+	engine  *engine.Engine
+	state   *state.State
 	store   *store.Store
 	shipper *Shipper
 
@@ -45,17 +46,19 @@ type Offloader struct {
 
 // NewOffloader returns a Offloader.
 func NewOffloader(e *engine.Engine, st *store.Store, shipper *Shipper) *Offloader {
-	return &Offloader{Engine: e, store: st, shipper: shipper}
+	return &Offloader{engine: e, state: e.State, store: st, shipper: shipper}
 }
 
 // RunIfDue does one round of the work on objects.
 func (svc *Offloader) RunIfDue() (err error) {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	if svc.Bucket != nil && svc.Plans() {
-		now := svc.Config.Now()
-		err = svc.Attempt(engine.TaskObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
-		err = cmp.Or(err, svc.Attempt(engine.TaskOffload, func() error { return svc.awaitVoters(now, svc.move(now)) }))
+	if svc.engine.Bucket != nil && svc.engine.Plans() {
+		now := svc.engine.Config.Now()
+		err = svc.engine.Attempt(engine.TaskObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
+		err = cmp.Or(err, svc.engine.Attempt(engine.TaskOffload, func() error {
+			return svc.awaitVoters(now, svc.move(now))
+		}))
 	}
 	return cmp.Or(err, svc.retireFiles())
 }
@@ -79,7 +82,7 @@ const objectsPerStep = 4
 
 // move does the steps that upload objects. A step that fails does not stop the others.
 func (svc *Offloader) move(now int64) error {
-	if _, works := svc.shipper.Writing(); !works && !svc.Tasks.Failing(engine.TaskBackupLog) {
+	if _, works := svc.shipper.Writing(); !works && !svc.engine.Tasks.Failing(engine.TaskBackupLog) {
 		return nil // its first attempt has not ended yet
 	}
 	return cmp.Or(svc.uploadFiles(), svc.passAll(now), svc.rewriteIfDue(now))
@@ -87,14 +90,14 @@ func (svc *Offloader) move(now int64) error {
 
 // eachObject calls visit for the objects under the lock, which it releases now and then, until visit returns false.
 func (svc *Offloader) eachObject(visit func(*state.Object) (more bool)) {
-	svc.LockedFor(engine.TaskOffload, func() {
+	svc.engine.LockedFor(engine.TaskOffload, func() {
 		visited := 0
-		for o := range svc.State.Objects.All() {
+		for o := range svc.state.Objects.All() {
 			if !visit(o) {
 				return
 			}
 			if visited++; visited%state.WalkStep == 0 {
-				svc.Unlocked(func() {})
+				svc.engine.Unlocked(func() {})
 			}
 		}
 	})
@@ -102,18 +105,18 @@ func (svc *Offloader) eachObject(visit func(*state.Object) (more bool)) {
 
 // change commits a change to objects that exist. Only this service removes objects, but a purge may change them too.
 func (svc *Offloader) change(numbers []queend.FileID, change func(o *state.ObjectInfo, now int64)) {
-	svc.LockedFor(engine.TaskOffload, func() {
-		rec := svc.Begin()
+	svc.engine.LockedFor(engine.TaskOffload, func() {
+		rec := svc.engine.Begin()
 		for _, number := range numbers {
-			info := svc.State.Objects.Get(number).ObjectInfo
+			info := svc.state.Objects.Get(number).ObjectInfo
 			change(&info, rec.Timestamp)
 			rec.Add(&state.ObjectSet{ObjectInfo: info})
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 }
 
 func (svc *Offloader) lineage() (l Lineage, err error) {
-	svc.LockedFor(engine.TaskOffload, func() { l, err = ReadLineage(svc.State) })
+	svc.engine.LockedFor(engine.TaskOffload, func() { l, err = ReadLineage(svc.state) })
 	return l, err
 }

@@ -36,7 +36,7 @@ type Kept struct {
 
 func (svc *Offloader) cleanUpIfDue(now int64) error {
 	none := false
-	svc.LockedFor(engine.TaskOffload, func() { none = svc.State.Objects.Len() == 0 })
+	svc.engine.LockedFor(engine.TaskOffload, func() { none = svc.state.Objects.Len() == 0 })
 	if none {
 		svc.noteKept(Kept{})
 		return nil
@@ -62,12 +62,12 @@ func (svc *Offloader) cleanUp(horizon int64) (done bool, err error) {
 		}
 		return true
 	})
-	_, unpublished := svc.shipper.Publish(engine.WithTask(svc.Background, engine.TaskOffload), true)
+	_, unpublished := svc.shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskOffload), true)
 	l, err := svc.lineage()
 	if err != nil || unpublished != nil && !l.Forked {
 		return false, cmp.Or(err, unpublished)
 	}
-	shared, err := l.Mark(svc.Background, svc.Bucket)
+	shared, err := l.Mark(svc.engine.Background, svc.engine.Bucket)
 	if err != nil || unpublished != nil { // after a fork, the mark is all that it writes
 		return true, err
 	}
@@ -96,13 +96,13 @@ func (svc *Offloader) deleteRetired(l *Lineage, shared Sharing, horizon int64) (
 		if !l.Includes(o.Timeline) { // it came with a backup file, and only a copy from an unfinished upload is this broker's
 			o.Timeline = l.Timeline
 		}
-		if err := svc.Bucket.Delete(svc.Background, store.ObjectKey(&o)); err != nil {
+		if err := svc.engine.Bucket.Delete(svc.engine.Background, store.ObjectKey(&o)); err != nil {
 			return false, err
 		}
-		svc.LockedFor(engine.TaskOffload, func() {
-			rec := svc.Begin()
+		svc.engine.LockedFor(engine.TaskOffload, func() {
+			rec := svc.engine.Begin()
 			rec.Add(&state.ObjectGone{Number: o.Number})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 	}
 	return len(due) < deletionsPerRound, nil

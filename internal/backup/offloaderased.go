@@ -41,8 +41,8 @@ func (svc *Offloader) rewriteIfErased(number queend.FileID, erased store.Redacto
 	svc.running.Lock()
 	defer svc.running.Unlock()
 	var o state.Object
-	svc.LockedFor(engine.TaskErase, func() {
-		if found := svc.State.Objects.Get(number); found != nil {
+	svc.engine.LockedFor(engine.TaskErase, func() {
+		if found := svc.state.Objects.Get(number); found != nil {
 			o = *found
 		}
 	})
@@ -65,7 +65,7 @@ const namedPartitions = 10
 // describeRuns says which messages an object has. It asks the partitions, because the object cannot be read.
 func (svc *Offloader) describeRuns(o *state.Object) string {
 	var q *state.Queue
-	svc.LockedFor(engine.TaskErase, func() { q = svc.State.Queues[o.Queue] })
+	svc.engine.LockedFor(engine.TaskErase, func() { q = svc.state.Queues[o.Queue] })
 	if q == nil {
 		return "their queue is deleted"
 	}
@@ -73,12 +73,12 @@ func (svc *Offloader) describeRuns(o *state.Object) string {
 	var count int
 	var end int64
 	for walk, more := q.Walk(), true; more; {
-		svc.LockedFor(engine.TaskErase, func() {
-			for _, p := range svc.State.Partitions.PeekAll(walk.Next(store.ScanStepFor(q))) {
+		svc.engine.LockedFor(engine.TaskErase, func() {
+			for _, p := range svc.state.Partitions.PeekAll(walk.Next(store.ScanStepFor(q))) {
 				for _, run := range slices.Backward(p.Cold()) {
 					if run.File == o.Number {
 						names = append(names[:min(count, namedPartitions-1)], p.Name)
-						count, end = count+1, max(end, svc.State.Clock.Wall(run.LastTime)+state.Second)
+						count, end = count+1, max(end, svc.state.Clock.Wall(run.LastTime)+state.Second)
 						break
 					}
 				}
@@ -92,7 +92,7 @@ func (svc *Offloader) describeRuns(o *state.Object) string {
 
 // rewriteFile is rewrite for a single node without a bucket, whose objects are files (OS30).
 func (svc *Offloader) rewriteFile(old *state.Object, data []byte) error {
-	if svc.Replica != nil {
+	if svc.engine.Replica != nil {
 		return errNoBucket
 	}
 	o := svc.beginObject(old.Timeline, old.Queue)
@@ -109,10 +109,10 @@ func (svc *Offloader) rewriteFile(old *state.Object, data []byte) error {
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
 	for some := range slices.Chunk(runs, runsPerRecord) {
-		svc.LockedFor(engine.TaskOffload, func() {
-			rec := svc.Begin()
+		svc.engine.LockedFor(engine.TaskOffload, func() {
+			rec := svc.engine.Begin()
 			rec.Add(&state.ObjectRuns{Number: o.Number, Runs: some})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 	}
 	return nil

@@ -28,14 +28,14 @@ func (svc *Offloader) offloads(q *state.Queue) bool {
 // passAll does the passes that are due.
 func (svc *Offloader) passAll(now int64) (failed error) {
 	longest := longestInterval
-	if svc.DiskIsTight() {
+	if svc.engine.DiskIsTight() {
 		longest = tightInterval
 	}
 	var due []*state.Queue
 	var queues int64
 	passAt, eligible := map[queend.QueueID]int64{}, int64(0)
-	svc.LockedFor(engine.TaskOffload, func() {
-		for id, q := range svc.State.Queues {
+	svc.engine.LockedFor(engine.TaskOffload, func() {
+		for id, q := range svc.state.Queues {
 			if !svc.offloads(q) {
 				continue
 			}
@@ -73,15 +73,15 @@ func (svc *Offloader) passAll(now int64) (failed error) {
 // choices returns what to offload from each of a number of queues, in the order of preference (OS18).
 func (svc *Offloader) choices(queues int64) []choice {
 	usual := choice{minBytes: minBytes, objects: objectsPerStep}
-	if !svc.DiskIsTight() {
+	if !svc.engine.DiskIsTight() {
 		return []choice{usual}
 	}
 	// A short run takes as much memory as a long one. Partitions are therefore only as small as the disk demands, and
 	// stay if all of them together would not help it.
-	reserve := svc.DiskReserve()
+	reserve := svc.engine.DiskReserve()
 	small := choice{minBytes: minBytes / 16, minTotal: reserve / 64 / queues, objects: objectsPerStep}
-	switch room := svc.DiskRoom(); {
-	case room < reserve/2, svc.Replica != nil && svc.Replica.PeerDiskFull.Load():
+	switch room := svc.engine.DiskRoom(); {
+	case room < reserve/2, svc.engine.Replica != nil && svc.engine.Replica.PeerDiskFull.Load():
 		small.minBytes = 1
 	case room < reserve:
 		small.minBytes = minBytes / 256
@@ -133,7 +133,7 @@ func (svc *Offloader) fill(w *store.ObjectWriter, shares []share) (rest []share,
 		var p *state.Partition
 		var end queend.Offset
 		if err := lookup.Plan(func(lookup *store.IDLookup) (ready bool) {
-			p = svc.State.Partitions.Get(s.partition)
+			p = svc.state.Partitions.Get(s.partition)
 			if p == nil {
 				return true
 			}

@@ -14,7 +14,7 @@ func (svc *Offloader) rewriteIfDue(now int64) error {
 	}
 	var due []state.Object
 	svc.eachObject(func(o *state.Object) bool {
-		if o.Runs > 0 && (2*(o.LiveBytes+store.FileFrame) <= o.Bytes || o.PurgedAt != 0 && svc.Now()-o.PurgedAt >= state.Day) {
+		if o.Runs > 0 && (2*(o.LiveBytes+store.FileFrame) <= o.Bytes || o.PurgedAt != 0 && svc.engine.Now()-o.PurgedAt >= state.Day) {
 			due = append(due, *o)
 		}
 		return true
@@ -41,14 +41,14 @@ func (svc *Offloader) rewriteIfDue(now int64) error {
 func (svc *Offloader) rewrite(o *state.Object) (err error) {
 	var data []byte
 	if svc.store.Files.InBucket(o.Number) {
-		data, err = svc.store.ReadObject(engine.WithTask(svc.Background, engine.TaskOffload), &o.ObjectInfo)
+		data, err = svc.store.ReadObject(engine.WithTask(svc.engine.Background, engine.TaskOffload), &o.ObjectInfo)
 	} else {
 		data, err = svc.store.ReadObjectFile(&o.ObjectInfo)
 	}
 	if err != nil {
 		return err
 	}
-	if svc.Bucket == nil {
+	if svc.engine.Bucket == nil {
 		return svc.rewriteFile(o, data)
 	}
 	fill := func(w *store.ObjectWriter) error { return w.AddRetained(&o.ObjectInfo, data) }

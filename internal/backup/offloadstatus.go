@@ -31,14 +31,14 @@ type OffloadStatus struct {
 // Status waits for neither the log nor the bucket.
 func (svc *Offloader) Status() OffloadStatus {
 	s := OffloadStatus{ObjectReads: svc.store.ObjectReads(), Files: len(svc.store.Files.ObjectFiles())}
-	s.Error = svc.Tasks.FirstFailure(engine.TaskObjectRead, engine.TaskOffload, engine.TaskObjectCleanup).Error
+	s.Error = svc.engine.Tasks.FirstFailure(engine.TaskObjectRead, engine.TaskOffload, engine.TaskObjectCleanup).Error
 	svc.mu.Lock()
 	s.EligibleBytes, s.Kept = svc.eligible, svc.kept
 	svc.mu.Unlock()
-	svc.Locked(func() {
-		t := &svc.State.Objects
+	svc.engine.Locked(func() {
+		t := &svc.state.Objects
 		s.Objects, s.Runs, s.ColdBytes, s.ObjectBytes = t.Len(), t.Runs, t.LiveBytes, t.Bytes
-		l, _ := ReadLineage(svc.State) //nolint:errcheck // the cleanup reports it
+		l, _ := ReadLineage(svc.state) //nolint:errcheck // the cleanup reports it
 		if len(l.Ancestors) == 0 {
 			return
 		}
@@ -59,23 +59,23 @@ const checkInterval = 5 * state.Second
 // CheckIfDue finds out whether the bucket can be read. A member must know that while there is or will be anything to read
 // (OS22). After a failed read any broker checks, because no request may come to show that the bucket is back.
 func (svc *Offloader) CheckIfDue() error {
-	now := svc.Config.Now()
+	now := svc.engine.Config.Now()
 	if svc.checkedAt != 0 && now-svc.checkedAt < checkInterval {
 		return nil
 	}
-	if !svc.Tasks.Failing(engine.TaskObjectRead) && (svc.Replica == nil || !svc.inUse()) {
+	if !svc.engine.Tasks.Failing(engine.TaskObjectRead) && (svc.engine.Replica == nil || !svc.inUse()) {
 		svc.noteCheck(false, nil)
 		return nil
 	}
 	svc.checkedAt = now
-	ctx, cancel := context.WithTimeout(svc.Background, time.Duration(checkInterval)*time.Microsecond)
+	ctx, cancel := context.WithTimeout(svc.engine.Background, time.Duration(checkInterval)*time.Microsecond)
 	defer cancel()
 	err := svc.shipper.CheckBucket(engine.WithTask(ctx, engine.TaskObjectRead))
 	known := !errors.Is(err, ErrNotBegun)
 	if !known {
 		err = nil
 	}
-	if svc.Background.Err() == nil {
+	if svc.engine.Background.Err() == nil {
 		svc.noteCheck(known, err)
 		if !svc.inUse() {
 			err = nil
@@ -87,15 +87,15 @@ func (svc *Offloader) CheckIfDue() error {
 
 // inUse reports whether there are offloaded messages, or a queue is to have some.
 func (svc *Offloader) inUse() (used bool) {
-	svc.LockedFor(engine.TaskObjectRead, func() {
-		if svc.Bucket == nil { // the objects of a backup file are read without one
+	svc.engine.LockedFor(engine.TaskObjectRead, func() {
+		if svc.engine.Bucket == nil { // the objects of a backup file are read without one
 			used = svc.store.AnyInBucket() != nil
 			return
 		}
-		if used = svc.State.Objects.Runs > 0; used {
+		if used = svc.state.Objects.Runs > 0; used {
 			return
 		}
-		for _, q := range svc.State.Queues {
+		for _, q := range svc.state.Queues {
 			if used = svc.offloads(q); used {
 				return
 			}

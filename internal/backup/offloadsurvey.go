@@ -31,7 +31,7 @@ type criteria struct {
 
 // criteriaFor needs the lock.
 func (svc *Offloader) criteriaFor(q *state.Queue, chosen choice) criteria {
-	now := svc.Now()
+	now := svc.engine.Now()
 	if svc.Eager {
 		return criteria{choice{unconsumed: true}, now, state.Never}
 	}
@@ -58,12 +58,12 @@ const maxShares = 1 << 18
 func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err error) {
 	var c criteria
 	lookup := svc.store.NewLocalLookup().For(engine.TaskOffload)
-	svc.LockedFor(engine.TaskOffload, func() { c = svc.criteriaFor(q, chosen) })
-	pacer := svc.store.NewPacer(engine.TaskOffload, store.Share, svc.DiskIsTight)
-	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.Background.Err() == nil; {
+	svc.engine.LockedFor(engine.TaskOffload, func() { c = svc.criteriaFor(q, chosen) })
+	pacer := svc.store.NewPacer(engine.TaskOffload, store.Share, svc.engine.DiskIsTight)
+	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.engine.Background.Err() == nil; {
 		var possible []queend.PartitionID
-		svc.LockedFor(engine.TaskOffload, func() {
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
+		svc.engine.LockedFor(engine.TaskOffload, func() {
+			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
 				if _, mayBeDue := svc.bound(p, c); mayBeDue {
 					possible = append(possible, p.ID)
 				}
@@ -75,7 +75,7 @@ func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err er
 		}
 		for _, id := range possible {
 			if err := lookup.Plan(func(lookup *store.IDLookup) bool {
-				p := svc.State.Partitions.Peek(id)
+				p := svc.state.Partitions.Peek(id)
 				if p == nil {
 					return true
 				}
@@ -90,7 +90,7 @@ func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err er
 		}
 	}
 	slices.SortStableFunc(due, func(a, b share) int { return cmp.Compare(a.earliest, b.earliest) })
-	return due, svc.Background.Err()
+	return due, svc.engine.Background.Err()
 }
 
 // bound returns the most that the share of a partition can be, as far as memory tells.

@@ -33,19 +33,19 @@ func (svc *Offloader) mayUpload() (queend.ID, error) {
 }
 
 func (svc *Offloader) votersRead() error {
-	if svc.Replica != nil && !svc.Replica.VotersReadBucket.Load() {
+	if svc.engine.Replica != nil && !svc.engine.Replica.VotersReadBucket.Load() {
 		return errVoterLacks
 	}
 	return nil
 }
 
 func (svc *Offloader) beginObject(id queend.ID, queue queend.QueueID) (o state.ObjectInfo) {
-	svc.LockedFor(engine.TaskOffload, func() {
-		rec := svc.Begin()
+	svc.engine.LockedFor(engine.TaskOffload, func() {
+		rec := svc.engine.Begin()
 		o = state.ObjectInfo{Number: state.ObjectNumber(rec), Timeline: id, Queue: queue}
-		o.Name = svc.MintID(rec.Timestamp)
+		o.Name = svc.engine.MintID(rec.Timestamp)
 		rec.Add(&state.ObjectSet{ObjectInfo: o})
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 	return o
 }
@@ -74,7 +74,7 @@ func (svc *Offloader) makeObject(queue queend.QueueID, size int64, fill func(*st
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
 	for some := range slices.Chunk(runs, runsPerRecord) {
-		svc.LockedFor(engine.TaskOffload, func() { err = svc.commitRuns(&o, some) })
+		svc.engine.LockedFor(engine.TaskOffload, func() { err = svc.commitRuns(&o, some) })
 		if err != nil {
 			return err
 		}
@@ -84,28 +84,28 @@ func (svc *Offloader) makeObject(queue queend.QueueID, size int64, fill func(*st
 
 // commitRuns refuses if a timeline has begun since the object, which it may not have adopted (OS31). The caller holds the lock.
 func (svc *Offloader) commitRuns(o *state.ObjectInfo, runs []state.PartitionRun) error {
-	if l, err := ReadLineage(svc.State); err != nil || l.Timeline != o.Timeline {
+	if l, err := ReadLineage(svc.state); err != nil || l.Timeline != o.Timeline {
 		return cmp.Or(err, errNewTimeline)
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	rec.Add(&state.ObjectRuns{Number: o.Number, Runs: runs})
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return nil
 }
 
 // upload puts an object, and reads it back from a position on. It first ships the log, so that the timeline gets only
 // objects that its own history names.
 func (svc *Offloader) upload(o *state.ObjectInfo, data []byte, from int64) error {
-	if id, err := svc.shipper.Publish(engine.WithTask(svc.Background, engine.TaskOffload), false); err != nil {
+	if id, err := svc.shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskOffload), false); err != nil {
 		return err
 	} else if id != o.Timeline {
 		return errNewTimeline
 	}
 	key := store.ObjectKey(o)
-	if err := svc.Bucket.Put(svc.Background, key, data); err != nil {
+	if err := svc.engine.Bucket.Put(svc.engine.Background, key, data); err != nil {
 		return err
 	}
-	end, err := svc.Bucket.GetRange(svc.Background, key, from, int64(len(data))-from+1)
+	end, err := svc.engine.Bucket.GetRange(svc.engine.Background, key, from, int64(len(data))-from+1)
 	if err == nil && !bytes.Equal(end, data[from:]) {
 		err = fmt.Errorf("%s is not read back as it was uploaded", key)
 	}
@@ -124,8 +124,8 @@ func (svc *Offloader) uploadFiles() (failed error) {
 			return errors.Join(failed, err)
 		}
 		var o state.Object
-		svc.LockedFor(engine.TaskOffload, func() {
-			if found := svc.State.Objects.Get(number); found != nil {
+		svc.engine.LockedFor(engine.TaskOffload, func() {
+			if found := svc.state.Objects.Get(number); found != nil {
 				o = *found
 			}
 		})
@@ -154,11 +154,11 @@ func (svc *Offloader) retireFiles() error {
 	}
 	var owner queend.ID
 	var err error
-	if svc.Bucket != nil {
+	if svc.engine.Bucket != nil {
 		owner, err = svc.store.Owner(engine.TaskOffload)
 	}
 	// This is read in the same hold of the lock as the objects, because a timeline that begins adopts none that have files.
-	lineage := sync.OnceValues(func() (Lineage, error) { return ReadLineage(svc.State) })
+	lineage := sync.OnceValues(func() (Lineage, error) { return ReadLineage(svc.state) })
 	if err == nil {
 		var unread error
 		err = svc.store.RetireObjectFiles(func(o *state.Object) bool {
@@ -169,7 +169,7 @@ func (svc *Offloader) retireFiles() error {
 		err = errors.Join(err, unread)
 	}
 	if err != nil {
-		svc.Report(engine.TaskDelete, err)
+		svc.engine.Report(engine.TaskDelete, err)
 	}
 	return err
 }

@@ -23,8 +23,9 @@ import (
 
 // Shipper runs the two jobs. In a cluster, only the leader uploads.
 type Shipper struct {
-	*engine.Engine
-	store *store.Store
+	engine *engine.Engine
+	state  *state.State
+	store  *store.Store
 
 	// FindRivals returns the timelines that keep a restore from choosing this broker's. It is nil unless the broker
 	// relies on that choice (OS36). Only the check calls it.
@@ -50,30 +51,32 @@ type Shipper struct {
 
 // NewShipper returns a Shipper. Without a bucket it does nothing.
 func NewShipper(e *engine.Engine, st *store.Store) *Shipper {
-	return &Shipper{Engine: e, store: st, shipping: make(chan struct{}, 1), basing: make(chan struct{}, 1)}
+	return &Shipper{
+		engine: e, state: e.State, store: st, shipping: make(chan struct{}, 1), basing: make(chan struct{}, 1),
+	}
 }
 
-func (svc *Shipper) enabled() bool { return svc.Bucket != nil }
+func (svc *Shipper) enabled() bool { return svc.engine.Bucket != nil }
 
 // lacksSetting reports whether the broker has no bucket, and was not told to do without one.
-func (svc *Shipper) lacksSetting() bool { return !svc.enabled() && !svc.Config.Objects.Off }
+func (svc *Shipper) lacksSetting() bool { return !svc.enabled() && !svc.engine.Config.Objects.Off }
 
 // Lead notes that this broker begins to plan, and with that to ship.
 func (svc *Shipper) Lead() {
 	now := svc.wallNow(engine.Request)
 	svc.update(func(p *progress) { p.started = now })
 	begun := false
-	svc.Locked(func() {
-		if _, begun = svc.State.Rows.Get(state.TimelineRow); !begun { // a timeline needs no record from before it
-			svc.SetShipped(engine.NothingToShip)
-		} else if svc.Shipped() == engine.NothingToShip { // the last leader's report may be older than the row
-			svc.SetShipped(0)
+	svc.engine.Locked(func() {
+		if _, begun = svc.state.Rows.Get(state.TimelineRow); !begun { // a timeline needs no record from before it
+			svc.engine.SetShipped(engine.NothingToShip)
+		} else if svc.engine.Shipped() == engine.NothingToShip { // the last leader's report may be older than the row
+			svc.engine.SetShipped(0)
 		}
 	})
 	if err := svc.checkSetting(); err != nil { // the backup has begun since this member has started
-		svc.Report(engine.TaskBackupLog, err)
+		svc.engine.Report(engine.TaskBackupLog, err)
 	} else if begun && svc.lacksSetting() {
-		svc.Config.Log.Warn("backup: this copy of another broker's data uploads nothing without QUEEN_OBJECT_URL")
+		svc.engine.Config.Log.Warn("backup: this copy of another broker's data uploads nothing without QUEEN_OBJECT_URL")
 	}
 }
 
@@ -84,9 +87,9 @@ func (svc *Shipper) probe(ctx context.Context) error {
 		return nil
 	}
 	if svc.log.probeKey == "" { // the same for every attempt, so that failed ones leave one object at most
-		svc.log.probeKey = "probe/" + svc.NewID(svc.log.user).String()
+		svc.log.probeKey = "probe/" + svc.engine.NewID(svc.log.user).String()
 	}
-	err := objstore.Probe(ctx, svc.Bucket, svc.log.probeKey)
+	err := objstore.Probe(ctx, svc.engine.Bucket, svc.log.probeKey)
 	svc.log.probed = err == nil
 	return err
 }

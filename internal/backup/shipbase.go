@@ -48,11 +48,11 @@ func (svc *Shipper) BaseIfDue() error {
 	svc.basing <- struct{}{}
 	defer func() { <-svc.basing }()
 	p := svc.snapshot().position
-	if p.lastKey == 0 || svc.Tasks.Failing(engine.TaskBackupLog) {
+	if p.lastKey == 0 || svc.engine.Tasks.Failing(engine.TaskBackupLog) {
 		return nil
 	}
-	return svc.Attempt(engine.TaskBackupBase, func() error {
-		err := svc.maintainBases(engine.WithTask(svc.Background, engine.TaskBackupBase), p)
+	return svc.engine.Attempt(engine.TaskBackupBase, func() error {
+		err := svc.maintainBases(engine.WithTask(svc.engine.Background, engine.TaskBackupBase), p)
 		if errors.Is(err, errForked) { // the log's job reports that
 			err = nil
 		}
@@ -62,7 +62,7 @@ func (svc *Shipper) BaseIfDue() error {
 
 func (svc *Shipper) maintainBases(ctx context.Context, p position) error {
 	j := &svc.base
-	now, isNew := svc.Config.Now(), j.newest.Timeline != p.ID
+	now, isNew := svc.engine.Config.Now(), j.newest.Timeline != p.ID
 	pruneDue := j.prunedAt == 0 || now-j.prunedAt >= pruneEvery
 	checkDue := isNew || now >= j.found.dueAt || svc.checkWanted.Load()
 	var unchecked error // it must not stop the bases
@@ -88,7 +88,7 @@ func (svc *Shipper) maintainBases(ctx context.Context, p position) error {
 	}
 	err := svc.prune(ctx)
 	if j.prunedAt = 0; err == nil {
-		j.prunedAt = svc.Config.Now()
+		j.prunedAt = svc.engine.Config.Now()
 	}
 	return cmp.Or(err, unchecked)
 }
@@ -146,7 +146,7 @@ func (svc *Shipper) baseDue(p position) bool {
 	if !svc.base.restores(p) {
 		return true
 	}
-	setBack := slices.ContainsFunc(svc.State.Clock.Steps(), func(s state.Step) bool { return s.To < s.From && s.At > newest.Began })
+	setBack := slices.ContainsFunc(svc.state.Clock.Steps(), func(s state.Step) bool { return s.To < s.From && s.At > newest.Began })
 	long := p.logBytes-svc.base.logBytes > max(newest.Bytes, minLogBytes)
 	if newest.Began < svc.store.ScrubbedAt.Load() { // it may hold erased data (OS43)
 		return true
@@ -173,7 +173,7 @@ func (svc *Shipper) makeBase(ctx context.Context) error {
 	if err := u.findParts(&j.newest); err != nil {
 		return err
 	}
-	if svc.Replica == nil && j.continues(before) { // otherwise the same name may have been that of another file
+	if svc.engine.Replica == nil && j.continues(before) { // otherwise the same name may have been that of another file
 		u.earlier = j.newest.Files
 	}
 	if err := svc.store.Base(ctx, u, svc.baseUrgent); err != nil {
@@ -200,7 +200,7 @@ func (svc *Shipper) makeBase(ctx context.Context) error {
 		found.base = nil
 		svc.noteFindings(found)
 	}
-	svc.Config.Log.Info("backup: a base is complete", "number", u.base.Number, "lsn", u.base.LSN, "bytes", u.base.Bytes, "uploaded", u.uploaded)
+	svc.engine.Config.Log.Info("backup: a base is complete", "number", u.base.Number, "lsn", u.base.LSN, "bytes", u.base.Bytes, "uploaded", u.uploaded)
 	return nil
 }
 

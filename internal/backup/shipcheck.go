@@ -68,7 +68,7 @@ func (svc *Shipper) check(ctx context.Context, p position) error {
 	if found.objects != nil {
 		pause = recheckEvery
 	}
-	found.dueAt = svc.Config.Now() + max(pause, int64(c.listed)*pausePerListed)
+	found.dueAt = svc.engine.Config.Now() + max(pause, int64(c.listed)*pausePerListed)
 	svc.noteFindings(found)
 	return nil
 }
@@ -81,7 +81,7 @@ func (svc *Shipper) noteFindings(found findings) {
 		p.unmendable = cmp.Or(found.objects, found.rivals)
 	})
 	if !isReported {
-		svc.Report(engine.TaskBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
+		svc.engine.Report(engine.TaskBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
 	}
 }
 
@@ -100,7 +100,7 @@ func (c *checker) mendOwner() error {
 	}
 	var r row
 	var err error
-	c.LockedFor(engine.TaskBackupBase, func() { r, err = c.readRow() })
+	c.engine.LockedFor(engine.TaskBackupBase, func() { r, err = c.readRow() })
 	if err != nil || r.Timeline != c.at.ID {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *checker) mendOwner() error {
 
 // reportLoss reports something that is mended without a base. The report lasts until the end of the next check.
 func (svc *Shipper) reportLoss(what string) {
-	svc.Report(engine.TaskBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
+	svc.engine.Report(engine.TaskBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
 }
 
 const noLifecycleRule = "no lifecycle rule may expire or archive its objects"
@@ -199,7 +199,7 @@ func (c *checker) endsOf(logs []timeline.LogEntry) ([]queend.LSN, error) {
 	ends := make([]queend.LSN, len(logs))
 	group, ctx := errgroup.WithContext(c.ctx)
 	group.SetLimit(parallelHeaders)
-	if c.Config.Manual {
+	if c.engine.Config.Manual {
 		group.SetLimit(1) // keeps the order of the calls
 	}
 	for i, e := range logs {

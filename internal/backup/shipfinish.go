@@ -22,18 +22,18 @@ var ErrNotBackedUp = errors.New("the backup is incomplete")
 
 // Finish makes every acknowledged write restorable before the broker closes, or says what the bucket lacks (OS8).
 func (svc *Shipper) Finish(ctx context.Context) error {
-	if !svc.enabled() || !svc.Plans() {
+	if !svc.enabled() || !svc.engine.Plans() {
 		return nil
 	}
-	limit := svc.Config.Objects.StopTime
+	limit := svc.engine.Config.Objects.StopTime
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	svc.finishing.Store(true)
 	check := sync.OnceFunc(func() { svc.checkAtStop(ctx) })
 	err := svc.shipAll(ctx, check)
-	for first := true; mayPass(err) && ctx.Err() == nil && !svc.Config.Manual; first = false {
+	for first := true; mayPass(err) && ctx.Err() == nil && !svc.engine.Config.Manual; first = false {
 		if first {
-			svc.Config.Log.Warn("backup: the stop waits for the bucket", "atMost", limit.String(), "error", err)
+			svc.engine.Config.Log.Warn("backup: the stop waits for the bucket", "atMost", limit.String(), "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -77,7 +77,7 @@ func (svc *Shipper) shipAll(ctx context.Context, check func()) error {
 // checkAtStop makes one attempt. A bucket that is too large for its time is no reason to warn.
 func (svc *Shipper) checkAtStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(engine.WithTask(ctx, engine.TaskBackupBase),
-		svc.Config.Objects.CheckTimeAtStop())
+		svc.engine.Config.Objects.CheckTimeAtStop())
 	defer cancel()
 	var err error
 	select {
@@ -93,9 +93,9 @@ func (svc *Shipper) checkAtStop(ctx context.Context) {
 	}
 	const advice = `; "queend bucket drill" does that`
 	if err != nil && ctx.Err() != nil {
-		svc.Config.Log.Info("backup: the stop has had no time to check the whole bucket" + advice)
+		svc.engine.Config.Log.Info("backup: the stop has had no time to check the whole bucket" + advice)
 	} else if err != nil {
-		svc.LogFailure(slog.LevelWarn, "backup: the stop could not check the bucket"+advice, err)
+		svc.engine.LogFailure(slog.LevelWarn, "backup: the stop could not check the bucket"+advice, err)
 	}
 }
 
@@ -122,7 +122,7 @@ func (svc *Shipper) mend(ctx context.Context, p position) error {
 func (svc *Shipper) unfinished(cause error) error {
 	p := svc.snapshot()
 	switch {
-	case svc.Log.Durable() >= p.position.nextKey:
+	case svc.engine.Log.Durable() >= p.position.nextKey:
 		return fmt.Errorf("the bucket lacks the writes since %s; keep the data directory, which has them: %v",
 			time.UnixMicro(p.lacksSince()).UTC().Format(time.RFC3339Nano), cause)
 	case !p.knowsNewest() || p.lacksBase():

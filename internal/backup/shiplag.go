@@ -20,7 +20,7 @@ import (
 // keepHint writes the hint if the position has advanced. A leader that does not know it tells its followers 1.
 func (svc *Shipper) keepHint() {
 	hint, base := svc.hint(), svc.snapshot().seen
-	if lsn := svc.Shipped(); lsn != engine.NothingToShip && lsn > max(hint.LSN, 1) {
+	if lsn := svc.engine.Shipped(); lsn != engine.NothingToShip && lsn > max(hint.LSN, 1) {
 		svc.setHint(lsn)
 	} else if base != hint.Base {
 		hint.Base = base
@@ -52,7 +52,7 @@ func (svc *Shipper) writeHint(hint datadir.Shipped) {
 
 func (svc *Shipper) warnOfHint(err error) {
 	if err != nil {
-		svc.Config.Log.Warn("backup: the lag may be wrong after a start", "error", err)
+		svc.engine.Config.Log.Warn("backup: the lag may be wrong after a start", "error", err)
 	}
 }
 
@@ -77,7 +77,7 @@ func (svc *Shipper) recallLag() {
 // firstWriteAfter returns the wall time of the next record that a restore would miss, or 0. That leaves out the records
 // about this node's files, which every stop writes after its last shipment.
 func (svc *Shipper) firstWriteAfter(lsn queend.LSN) (wall int64, err error) {
-	span := log.Span{First: lsn + 1, Last: svc.Log.Durable()}
+	span := log.Span{First: lsn + 1, Last: svc.engine.Log.Durable()}
 	if span.First > span.Last {
 		return 0, nil
 	}
@@ -90,7 +90,7 @@ func (svc *Shipper) firstWriteAfter(lsn queend.LSN) (wall int64, err error) {
 			timestamp, invalid = state.RecordTimestamp(rec)
 		}
 		if invalid == nil && len(rec) > state.NewRecord(timestamp).Size() {
-			wall = svc.State.Clock.Wall(timestamp)
+			wall = svc.state.Clock.Wall(timestamp)
 		}
 		return invalid == nil && wall == 0
 	})

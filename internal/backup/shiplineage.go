@@ -136,8 +136,8 @@ var ErrNotBegun = errors.New("the timeline has not begun in the bucket")
 // CheckBucket returns nil if the bucket can be read, and has the objects of this broker if there are any.
 func (svc *Shipper) CheckBucket(ctx context.Context) (err error) {
 	var r row
-	t, offloaded := timeline.Timeline{Store: svc.Bucket}, false
-	svc.LockedFor(engine.TaskOf(ctx), func() {
+	t, offloaded := timeline.Timeline{Store: svc.engine.Bucket}, false
+	svc.engine.LockedFor(engine.TaskOf(ctx), func() {
 		r, err = svc.readRow()
 		t.ID = r.Timeline
 		if o := svc.store.AnyInBucket(); o != nil {
@@ -152,7 +152,7 @@ func (svc *Shipper) CheckBucket(ctx context.Context) (err error) {
 	case !svc.enabled():
 		return errors.New("QUEEN_OBJECT_URL is not set")
 	}
-	shipped := svc.Shipped() // the OWNER comes before the log, so this must be read before that
+	shipped := svc.engine.Shipped() // the OWNER comes before the log, so this must be read before that
 	owner, err := ownerOf(ctx, t)
 	if errors.Is(err, timeline.ErrMissing) && t.ID != r.Timeline { // its own timeline is claimed only in the right bucket
 		t.ID = r.Timeline
@@ -161,16 +161,16 @@ func (svc *Shipper) CheckBucket(ctx context.Context) (err error) {
 	switch {
 	case errors.Is(err, timeline.ErrMissing) && offloaded:
 		return fmt.Errorf("%w, but %s is not that bucket: it has no timeline %s",
-			errOffloaded, svc.Config.Objects.URL, t.ID)
+			errOffloaded, svc.engine.Config.Objects.URL, t.ID)
 	case errors.Is(err, timeline.ErrMissing) && (t.ID.IsZero() || shipped < r.Since || shipped == engine.NothingToShip):
 		return ErrNotBegun
 	case errors.Is(err, timeline.ErrMissing):
-		return fmt.Errorf("%s has no timeline %s", svc.Config.Objects.URL, t.ID)
+		return fmt.Errorf("%s has no timeline %s", svc.engine.Config.Objects.URL, t.ID)
 	case errors.Is(err, timeline.ErrDamaged): // the objects may be sound
 		return nil
 	case err == nil && offloaded && t.ID == r.Timeline && owner.ID != r.Owner:
 		return fmt.Errorf("%w, but the timeline %s in %s belongs to another broker",
-			errOffloaded, t.ID, svc.Config.Objects.URL)
+			errOffloaded, t.ID, svc.engine.Config.Objects.URL)
 	}
 	return err
 }
@@ -194,10 +194,10 @@ const startWait = 3 * time.Second
 // CheckStart refuses to start with the wrong bucket, but not with one that does not answer. A member only needs to have
 // a bucket, because it also starts anew whenever it loses the lead. It checks the rest in the background.
 func (svc *Shipper) CheckStart() error {
-	if svc.Replica != nil && svc.enabled() {
+	if svc.engine.Replica != nil && svc.enabled() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(svc.Background, startWait)
+	ctx, cancel := context.WithTimeout(svc.engine.Background, startWait)
 	defer cancel()
 	if err := svc.checkOffloaded(ctx); errors.Is(err, ErrWrongBucket) {
 		return err
@@ -212,7 +212,7 @@ func (svc *Shipper) checkSetting() (err error) {
 		return nil
 	}
 	var r row
-	svc.Locked(func() { r, err = svc.readRow() })
+	svc.engine.Locked(func() { r, err = svc.readRow() })
 	if err != nil || r.Timeline.IsZero() {
 		return err
 	}
@@ -226,7 +226,7 @@ func (svc *Shipper) checkSetting() (err error) {
 // checkOffloaded is CheckBucket if the broker has objects in a bucket.
 func (svc *Shipper) checkOffloaded(ctx context.Context) error {
 	offloaded := false
-	svc.LockedFor(engine.TaskOf(ctx), func() { offloaded = svc.store.AnyInBucket() != nil })
+	svc.engine.LockedFor(engine.TaskOf(ctx), func() { offloaded = svc.store.AnyInBucket() != nil })
 	if !offloaded {
 		return nil
 	}

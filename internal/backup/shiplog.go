@@ -38,24 +38,24 @@ func (svc *Shipper) ShipIfDue() error {
 	if !svc.enabled() {
 		return nil
 	}
-	ctx := engine.WithTask(svc.Background, engine.TaskBackupLog)
+	ctx := engine.WithTask(svc.engine.Background, engine.TaskBackupLog)
 	return svc.withLogJob(ctx, func() error {
-		j, now := &svc.log, svc.Config.Now()
+		j, now := &svc.log, svc.engine.Config.Now()
 		switch {
 		case svc.resumed.Swap(false):
 			j.forked, j.began = false, 0
 		case j.forked: // it has been reported, and only an operator can end it
 			return errForked
-		case !svc.Plans():
-			return svc.Attempt(engine.TaskBackupLog, func() error { return svc.probe(ctx) })
-		case svc.Tasks.Failing(engine.TaskBackupLog) || j.position.ID.IsZero() || j.began == 0:
+		case !svc.engine.Plans():
+			return svc.engine.Attempt(engine.TaskBackupLog, func() error { return svc.probe(ctx) })
+		case svc.engine.Tasks.Failing(engine.TaskBackupLog) || j.position.ID.IsZero() || j.began == 0:
 		case svc.caughtUp():
 			return nil
 		case svc.hurried.Swap(false):
-		case now-j.began < svc.Config.Objects.BackupSeconds*state.Second && svc.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
+		case now-j.began < svc.engine.Config.Objects.BackupSeconds*state.Second && svc.engine.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
 			return nil
 		}
-		return svc.Attempt(engine.TaskBackupLog, func() error {
+		return svc.engine.Attempt(engine.TaskBackupLog, func() error {
 			err := svc.ship(ctx, false)
 			j.forked = errors.Is(err, errForked)
 			return err
@@ -71,7 +71,7 @@ func (svc *Shipper) withLogJob(ctx context.Context, work func() error) error {
 	case svc.shipping <- struct{}{}:
 		defer func() { <-svc.shipping }()
 		svc.log.user = engine.TaskOf(ctx)
-		if !svc.log.recalled && svc.Plans() {
+		if !svc.log.recalled && svc.engine.Plans() {
 			svc.log.recalled = true
 			svc.recallLag()
 		}
@@ -85,7 +85,7 @@ func (svc *Shipper) withLogJob(ctx context.Context, work func() error) error {
 // caughtUp reports whether the bucket has every record, and then notes that the backup reaches the present.
 func (svc *Shipper) caughtUp() bool {
 	now := svc.wallNow(svc.log.user)
-	if svc.Log.Last() >= svc.log.position.nextKey {
+	if svc.engine.Log.Last() >= svc.log.position.nextKey {
 		return false
 	}
 	svc.noteReached(now)
@@ -117,7 +117,7 @@ func (svc *Shipper) Publish(ctx context.Context, look bool) (queend.ID, error) {
 // only when an upload finds its key taken.
 func (svc *Shipper) ship(ctx context.Context, look bool) error {
 	j := &svc.log
-	j.began, j.logBytes = svc.Config.Now(), svc.Log.Stats().Bytes
+	j.began, j.logBytes = svc.engine.Config.Now(), svc.engine.Log.Stats().Bytes
 	// The first timeline waits for a bucket that works, because the log is kept for it. A later one begins at once, so
 	// that its start tells a restore from when on there were two histories.
 	probeErr := svc.probe(ctx)
@@ -130,7 +130,7 @@ func (svc *Shipper) ship(ctx context.Context, look bool) error {
 		switch {
 		case p.ID != to.Timeline:
 			err, look = svc.join(ctx, to.row), false
-		case look, svc.Config.Now()-p.lookedAt >= restoreTime: // another writer may have taken the next key and deleted it
+		case look, svc.engine.Config.Now()-p.lookedAt >= restoreTime: // another writer may have taken the next key and deleted it
 			err, look = svc.catchUp(ctx, p), false
 		case p.nextKey <= to.last:
 			err = svc.shipObject(ctx, p, to)
@@ -149,7 +149,7 @@ func (svc *Shipper) ship(ctx context.Context, look bool) error {
 // ownTimeline begins a timeline unless the row names one of this directory or cluster (OS7).
 func (svc *Shipper) ownTimeline(ctx context.Context, mayBeFirst bool) error {
 	had := false
-	svc.LockedFor(svc.log.user, func() { _, had = svc.State.Rows.Get(state.TimelineRow) })
+	svc.engine.LockedFor(svc.log.user, func() { _, had = svc.state.Rows.Get(state.TimelineRow) })
 	tooEarly := !had && !mayBeFirst
 	if !svc.log.owner.IsZero() || tooEarly {
 		return nil
@@ -179,17 +179,18 @@ type target struct {
 }
 
 func (svc *Shipper) target(ctx context.Context) (to target, err error) {
-	svc.LockedFor(svc.log.user, func() {
-		to.last, to.wall = svc.Log.Last(), svc.WallNow()
-		if svc.Replica != nil && svc.finishing.Load() { // the other members may have stopped, so no more may commit
-			to.last = svc.Log.Durable()
+	svc.engine.LockedFor(svc.log.user, func() {
+		to.last, to.wall = svc.engine.Log.Last(), svc.engine.WallNow()
+		// The other members may have stopped, so no more may commit.
+		if svc.engine.Replica != nil && svc.finishing.Load() {
+			to.last = svc.engine.Log.Durable()
 		}
 		if to.row, err = svc.readRow(); to.Forked {
-			svc.SetShipped(engine.NothingToShip)
+			svc.engine.SetShipped(engine.NothingToShip)
 		}
 	})
-	if err = cmp.Or(err, svc.Log.Wait(ctx, to.last)); err == nil {
-		err = cmp.Or(svc.store.SyncLog(), svc.AwaitSynced(to.last))
+	if err = cmp.Or(err, svc.engine.Log.Wait(ctx, to.last)); err == nil {
+		err = cmp.Or(svc.store.SyncLog(), svc.engine.AwaitSynced(to.last))
 	}
 	if err == nil && to.Forked {
 		err = errForked
@@ -201,7 +202,7 @@ func (svc *Shipper) target(ctx context.Context) (to target, err error) {
 func (svc *Shipper) retarget(ctx context.Context, to target) (target, error) {
 	var r row
 	var err error
-	svc.LockedFor(svc.log.user, func() { r, err = svc.readRow() })
+	svc.engine.LockedFor(svc.log.user, func() { r, err = svc.readRow() })
 	if err != nil || r.sameShipment(&to.row) {
 		return to, err
 	}
@@ -252,8 +253,8 @@ func (svc *Shipper) encode(h timeline.Header, last queend.LSN) (_ timeline.Heade
 	if err = cmp.Or(err, invalid); err != nil {
 		return h, nil, err
 	}
-	h.Format = uint16(svc.Format())
-	h.FirstTime, h.LastTime = svc.State.Clock.Wall(first), svc.State.Clock.Wall(latest)
+	h.Format = uint16(svc.engine.Format())
+	h.FirstTime, h.LastTime = svc.state.Clock.Wall(first), svc.state.Clock.Wall(latest)
 	data, err = w.Finish(h)
 	return h, data, err
 }

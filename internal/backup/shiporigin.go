@@ -35,8 +35,8 @@ func (r *row) leftAt(lsn queend.LSN, wall int64) timeline.Origin {
 func (svc *Shipper) NoteDeparture() {
 	var r row
 	var err error
-	svc.Locked(func() {
-		svc.beganEmpty = svc.Replica == nil && svc.Log.Last() == 0
+	svc.engine.Locked(func() {
+		svc.beganEmpty = svc.engine.Replica == nil && svc.engine.Log.Last() == 0
 		r, err = svc.readRow()
 	})
 	if err != nil || r.Timeline.IsZero() || r.Forked || !r.Left.Parent.IsZero() {
@@ -45,11 +45,11 @@ func (svc *Shipper) NoteDeparture() {
 	own, err := svc.store.IsOwner(r.Owner)
 	if err == nil && !own {
 		err = svc.commit(engine.Request, func(rec *state.Record, r row, lsn queend.LSN) error {
-			return Leave(svc.State, rec, r.leftAt(lsn-1, svc.State.Clock.Wall(svc.State.LastTimestamp)))
+			return Leave(svc.state, rec, r.leftAt(lsn-1, svc.state.Clock.Wall(svc.state.LastTimestamp)))
 		})
 	}
 	if err != nil {
-		svc.Config.Log.Warn("backup: a new timeline could not say where it has left the old one", "error", err)
+		svc.engine.Config.Log.Warn("backup: a new timeline could not say where it has left the old one", "error", err)
 	}
 }
 
@@ -58,7 +58,7 @@ var errOtherBackup = errors.New("QUEEN_OBJECT_URL has the backup of other data, 
 // checkPrefixIsFree must precede the first timeline of a state. The start has checked that for an empty directory, but
 // a broker can also get its bucket later (OS36).
 func (svc *Shipper) checkPrefixIsFree(ctx context.Context) error {
-	other, err := newestBackup(ctx, svc.Bucket)
+	other, err := newestBackup(ctx, svc.engine.Bucket)
 	if err != nil {
 		return err
 	}

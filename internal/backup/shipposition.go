@@ -28,7 +28,7 @@ type position struct {
 
 // join finds the position in the timeline of a row.
 func (svc *Shipper) join(ctx context.Context, r row) error {
-	t := timeline.Timeline{Store: svc.Bucket, ID: r.Timeline}
+	t := timeline.Timeline{Store: svc.engine.Bucket, ID: r.Timeline}
 	owner, err := svc.describeOwner(ctx, r)
 	if err != nil {
 		return err
@@ -72,10 +72,10 @@ func (svc *Shipper) join(ctx context.Context, r row) error {
 
 // describeOwner returns the OWNER of a row's timeline. It fails for a wrong bucket, which would look right with one.
 func (svc *Shipper) describeOwner(ctx context.Context, r row) (owner timeline.Owner, err error) {
-	began := time.UnixMicro(svc.State.Clock.Wall(r.Began)).UTC()
-	owner = timeline.Owner{ID: r.Owner, Cluster: svc.Replica != nil, Began: began, Origin: r.Origin}
+	began := time.UnixMicro(svc.state.Clock.Wall(r.Began)).UTC()
+	owner = timeline.Owner{ID: r.Owner, Cluster: svc.engine.Replica != nil, Began: began, Origin: r.Origin}
 	if !owner.Cluster {
-		if owner.Directory, err = filepath.Abs(svc.Config.Dir); err != nil {
+		if owner.Directory, err = filepath.Abs(svc.engine.Config.Dir); err != nil {
 			return owner, err
 		}
 	}
@@ -86,7 +86,7 @@ func (svc *Shipper) describeOwner(ctx context.Context, r row) (owner timeline.Ow
 func (svc *Shipper) catchUp(ctx context.Context, p *position) error {
 	var last queend.LSN
 	var size int64
-	now := svc.Config.Now()
+	now := svc.engine.Config.Now()
 	err := p.Logs(ctx, p.nextKey, func(e timeline.LogEntry) bool {
 		last, size = e.Key, size+e.Size
 		return true
@@ -126,10 +126,10 @@ func (svc *Shipper) continueAfter(ctx context.Context, p *position, key queend.L
 // mustHave returns errForked if the log ends before a record that has been seen in the bucket. A leader that is
 // confirmed after that has every committed record, and a deposed one gets another error.
 func (svc *Shipper) mustHave(ctx context.Context, lsn queend.LSN) error {
-	if err := svc.AwaitAll(ctx); err != nil {
+	if err := svc.engine.AwaitAll(ctx); err != nil {
 		return err
 	}
-	if lsn > svc.Log.Durable() {
+	if lsn > svc.engine.Log.Durable() {
 		return errForked
 	}
 	return nil

@@ -60,7 +60,7 @@ func (svc *Shipper) prune(ctx context.Context) error {
 // may have been set forward, and the steady one counts it as downtime if the machine starts with a fast clock.
 func (svc *Shipper) oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64) (oldest *timeline.Base, err error) {
 	steady, wall := svc.now(), svc.wallNow(engine.TaskBackupBase)
-	window := svc.Config.Objects.BackupDays*state.Day + restoreTime
+	window := svc.engine.Config.Objects.BackupDays*state.Day + restoreTime
 	for _, n := range numbers {
 		switch b, err := t.ReadBase(ctx, n); {
 		case errors.Is(err, timeline.ErrDamaged):

@@ -36,7 +36,7 @@ var errForked = errors.New(`the bucket has records that this broker has not made
 	`uploads have stopped: restore from the bucket to get those records, or run "queend bucket new-timeline" to go on without them`)
 
 // readRow returns the zero value if there is no timeline yet. The caller holds the lock.
-func (svc *Shipper) readRow() (row, error) { return getRow[row](svc.State, state.TimelineRow) }
+func (svc *Shipper) readRow() (row, error) { return getRow[row](svc.state, state.TimelineRow) }
 
 // getRow returns the value of a hidden row, or the zero value.
 func getRow[T any](s *state.State, key state.Key) (value T, err error) {
@@ -57,14 +57,14 @@ func setRow(s *state.State, rec *state.Record, key state.Key, value any) error {
 // commit commits the events that plan adds to a record, given the present row and the LSN of the record.
 func (svc *Shipper) commit(job engine.TaskKind, plan func(rec *state.Record, r row, lsn queend.LSN) error) error {
 	var err error
-	svc.LockedFor(job, func() {
+	svc.engine.LockedFor(job, func() {
 		var r row
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		if r, err = svc.readRow(); err == nil {
-			err = plan(rec, r, svc.Log.Last()+1)
+			err = plan(rec, r, svc.engine.Log.Last()+1)
 		}
 		if err == nil {
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 	})
 	return err
@@ -86,14 +86,15 @@ func (svc *Shipper) beginTimeline(
 		if begun = when(r); !begun {
 			return nil
 		}
-		id = svc.MintID(rec.Timestamp)
+		id = svc.engine.MintID(rec.Timestamp)
 		t := NewTimeline{ID: id, Owner: owner, Since: lsn, Origin: r.Left, Adopts: svc.store.AnyInBucket() != nil}
 		switch {
 		case r.Timeline.IsZero() && svc.beganEmpty: // with all of its records, it can be restored before it has a base
 			t.Since = 1
 		case r.Left.Parent.IsZero():
 			t.Origin = r.leftAt(0, 0)
-		case r.Left.Restored && svc.Replica == nil: // the log has the records since the restore, so none is left out
+		// The log has the records since the restore, so none is left out.
+		case r.Left.Restored && svc.engine.Replica == nil:
 			t.Since = r.Left.LSN + 1
 		default:
 			t.Origin.Restored = false
@@ -101,11 +102,12 @@ func (svc *Shipper) beginTimeline(
 		for _, last := range over {
 			t.Origin.Replace(last.timeline, last.key)
 		}
-		svc.SetShipped(t.Since - 1)
-		return AddTimeline(svc.State, rec, t)
+		svc.engine.SetShipped(t.Since - 1)
+		return AddTimeline(svc.state, rec, t)
 	})
 	if begun && err == nil {
-		svc.Config.Log.Info("backup: a new timeline begins", "bucket", svc.Config.Objects.URL, "timeline", id.String())
+		svc.engine.Config.Log.Info("backup: a new timeline begins", "bucket", svc.engine.Config.Objects.URL, "timeline",
+			id.String())
 	}
 	return begun, err
 }
@@ -126,12 +128,12 @@ func (svc *Shipper) NewTimeline(ctx context.Context) (Status, error) {
 		begun, err = svc.takeOver(ctx, owner)
 	}
 	if begun && err == nil { // the row has changed, even if the caller stops waiting for it
-		svc.Report(engine.TaskBackupLog, nil)
-		svc.Report(engine.TaskBackupBase, nil)
+		svc.engine.Report(engine.TaskBackupLog, nil)
+		svc.engine.Report(engine.TaskBackupBase, nil)
 		svc.resumed.Store(true)
 	}
 	if err == nil {
-		err = svc.AwaitAll(ctx)
+		err = svc.engine.AwaitAll(ctx)
 	}
 	if err != nil {
 		return Status{}, err
@@ -148,9 +150,9 @@ func (svc *Shipper) takeOver(ctx context.Context, owner queend.ID) (begun bool, 
 		return false, nil
 	}
 	err = svc.withLogJob(ctx, func() error { // so the present timeline does not grow meanwhile
-		over, err := lastLogs(ctx, svc.Bucket)
+		over, err := lastLogs(ctx, svc.engine.Bucket)
 		if err != nil {
-			svc.Config.Log.Warn("backup: no new timeline has begun", "error", err)
+			svc.engine.Config.Log.Warn("backup: no new timeline has begun", "error", err)
 			return engine.Refuse(engine.CodeStorageUnavailable, "the bucket cannot be listed; the cause is in the log")
 		}
 		hasRivals := svc.snapshot().hasRivals
@@ -193,17 +195,17 @@ func (svc *Shipper) noteFork() error {
 		if p := &svc.log.position; p.ID == r.Timeline {
 			r.Left.LSN = p.nextKey - 1
 		}
-		return setRow(svc.State, rec, state.TimelineRow, r)
+		return setRow(svc.state, rec, state.TimelineRow, r)
 	})
 	if err == nil {
-		svc.SetShipped(engine.NothingToShip)
+		svc.engine.SetShipped(engine.NothingToShip)
 	}
 	return cmp.Or(err, errForked)
 }
 
 // noteGap reports that the log cannot be continued, and begins a new period (OS11).
 func (svc *Shipper) noteGap(why error) error {
-	svc.Config.Log.Error("backup: the log in the bucket has a gap; later moments can be restored once a new base is complete", "cause", why)
+	svc.engine.Config.Log.Error("backup: the log in the bucket has a gap; later moments can be restored once a new base is complete", "cause", why)
 	return svc.beginPeriod(true)
 }
 
@@ -213,7 +215,7 @@ func (svc *Shipper) beginPeriod(gap bool) error {
 		if r.Since = lsn; gap {
 			r.GapAt = rec.Timestamp
 		}
-		svc.SetShipped(lsn - 1)
-		return setRow(svc.State, rec, state.TimelineRow, r)
+		svc.engine.SetShipped(lsn - 1)
+		return setRow(svc.state, rec, state.TimelineRow, r)
 	})
 }

@@ -79,7 +79,7 @@ func (svc *Shipper) Summary() Summary {
 	checking = checking || p.base.Timeline.IsZero()
 	return Summary{
 		LacksSince: p.lacksSince(), LacksBase: p.lacksBase(), Unmendable: p.unmendable != nil, Base: p.seen,
-		Checking: checking && !svc.Tasks.Failing(engine.TaskBackupLog),
+		Checking: checking && !svc.engine.Tasks.Failing(engine.TaskBackupLog),
 	}
 }
 
@@ -102,7 +102,7 @@ func (svc *Shipper) snapshot() (p progress) {
 // Writing returns the timeline to which the log is shipped, or false while that does not work.
 func (svc *Shipper) Writing() (queend.ID, bool) {
 	id := svc.snapshot().position.ID
-	return id, !id.IsZero() && !svc.Tasks.Failing(engine.TaskBackupLog)
+	return id, !id.IsZero() && !svc.engine.Tasks.Failing(engine.TaskBackupLog)
 }
 
 // Horizon returns a steady time such that no earlier moment can be restored, or 0. It lies before the window by at least
@@ -119,20 +119,20 @@ func (svc *Shipper) noteBase(b timeline.Base) {
 // notePosition publishes a position, and lets the log before it be dropped.
 func (svc *Shipper) notePosition(at position) {
 	svc.update(func(p *progress) { p.position = at })
-	svc.LockedFor(svc.log.user, func() {
+	svc.engine.LockedFor(svc.log.user, func() {
 		if r, err := svc.readRow(); err == nil && r.Timeline == at.ID {
-			svc.SetShipped(max(at.nextKey, r.Since) - 1)
+			svc.engine.SetShipped(max(at.nextKey, r.Since) - 1)
 		}
 	})
 }
 
 func (svc *Shipper) now() (steady int64) {
-	svc.LockedFor(engine.TaskBackupBase, func() { steady = svc.Now() })
+	svc.engine.LockedFor(engine.TaskBackupBase, func() { steady = svc.engine.Now() })
 	return steady
 }
 
 func (svc *Shipper) wallNow(job engine.TaskKind) (wall int64) {
-	svc.LockedFor(job, func() { wall = svc.WallNow() })
+	svc.engine.LockedFor(job, func() { wall = svc.engine.WallNow() })
 	return wall
 }
 
@@ -141,31 +141,31 @@ func (svc *Shipper) Status() Status {
 	if !svc.enabled() {
 		return Status{}
 	}
-	failure := svc.Tasks.FirstFailure(engine.TaskBackupLog, engine.TaskBackupBase, engine.TaskBackupCheck)
+	failure := svc.engine.Tasks.FirstFailure(engine.TaskBackupLog, engine.TaskBackupBase, engine.TaskBackupCheck)
 	s := Status{
-		URL: svc.Config.Objects.URL, Requests: svc.Bucket.Counts(), Ships: svc.Plans(),
+		URL: svc.engine.Config.Objects.URL, Requests: svc.engine.Bucket.Counts(), Ships: svc.engine.Plans(),
 		Error: failure.Error, Finding: failure.Kind == engine.TaskBackupCheck.String(),
 	}
 	var r row
 	var now int64
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		r, _ = svc.readRow() //nolint:errcheck // the log's job reports it
-		now = svc.WallNow()
+		now = svc.engine.WallNow()
 	})
-	s.Timeline, s.GapAt, s.Forked = r.Timeline, svc.State.Clock.Wall(r.GapAt), r.Forked
+	s.Timeline, s.GapAt, s.Forked = r.Timeline, svc.state.Clock.Wall(r.GapAt), r.Forked
 	if !s.Ships {
 		return s
 	}
 	p := svc.snapshot()
 	s.PassedOver = p.passedOver
-	if p.position.ID == r.Timeline && svc.Log.Durable() < p.position.nextKey {
+	if p.position.ID == r.Timeline && svc.engine.Log.Durable() < p.position.nextKey {
 		p.reached = now
 	}
 	s.Lag = max(now-cmp.Or(p.reached, p.started, now), 0)
 	s.Checking = p.base.Timeline != r.Timeline && !r.Forked
 	if p.base.Timeline == r.Timeline && p.base.LSN != 0 {
-		s.BaseAt, s.BaseBytes = svc.State.Clock.Wall(p.base.Began), p.base.Bytes
-		if p.base.Since == r.Since && !r.Forked && !svc.Tasks.Failing(engine.TaskBackupCheck) {
+		s.BaseAt, s.BaseBytes = svc.state.Clock.Wall(p.base.Began), p.base.Bytes
+		if p.base.Since == r.Since && !r.Forked && !svc.engine.Tasks.Failing(engine.TaskBackupCheck) {
 			s.Reaches, s.Checking = p.reached, p.reached == 0
 		}
 	}

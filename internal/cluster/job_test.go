@@ -124,6 +124,6 @@ func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
 }
 
 func watchesOf(b *broker.Broker) (n int) {
-	b.Jobs.Locked(func() { n = b.Jobs.Watches.Len() })
+	b.Engine.Locked(func() { n = b.Jobs.Watches.Len() })
 	return n
 }

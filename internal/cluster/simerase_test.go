@@ -122,9 +122,9 @@ func (s *sim) checkErased(m *simMember, customer string) {
 
 func (s *sim) checkObjectsErased(b *simBroker, customer string) {
 	var keys []string
-	svc := b.replica.Broker.Offloader
-	svc.Locked(func() {
-		for o := range svc.State.Objects.InUse {
+	e := b.replica.Broker.Engine
+	e.Locked(func() {
+		for o := range e.State.Objects.InUse {
 			keys = append(keys, store.ObjectKey(&o.ObjectInfo))
 		}
 	})

@@ -35,9 +35,9 @@ func (b *simBucket) object(key string) *simObject {
 
 // simObjectsOf returns the objects of a broker by their keys.
 func simObjectsOf(b *broker.Broker) map[string]state.Object {
-	all, svc := map[string]state.Object{}, b.Offloader
-	svc.Locked(func() {
-		for o := range svc.State.Objects.All() {
+	all, e := map[string]state.Object{}, b.Engine
+	e.Locked(func() {
+		for o := range e.State.Objects.All() {
 			all[store.ObjectKey(&o.ObjectInfo)] = *o
 		}
 	})
@@ -46,9 +46,9 @@ func simObjectsOf(b *broker.Broker) map[string]state.Object {
 
 // simPartitionsOf returns the partitions of a broker that clients can read.
 func simPartitionsOf(b *broker.Broker) (all []simPartition) {
-	svc := b.Offloader
-	svc.Locked(func() {
-		for p := range svc.State.Partitions.All() {
+	e := b.Engine
+	e.Locked(func() {
+		for p := range e.State.Partitions.All() {
 			if p.Listed && !p.Queue.IsInternal() {
 				all = append(all, simPartition{p.Queue.Name, p.Name})
 			}
@@ -203,10 +203,10 @@ func (s *sim) awaitOffloaded() {
 			return false
 		}
 		b := leader.serving()
-		svc := b.replica.Broker.Offloader
-		svc.Locked(func() {
+		e := b.replica.Broker.Engine
+		e.Locked(func() {
 			done = b.stream.Durable() == b.stream.Last()
-			for p := range svc.State.Partitions.All() {
+			for p := range e.State.Partitions.All() {
 				done = done && (p.Queue.Name != simArchive[0].queue || p.LocalStart() == p.End)
 			}
 		})

@@ -76,8 +76,8 @@ func (p *simProcess) currentBroker() *simBroker {
 		p.endBroker()
 		p.broker = &simBroker{tenure: t, process: p}
 		t.replica.Broker.Offloader.Eager = p.sim.bucket != nil && p.sim.bucket.eager
-		svc := t.replica.Broker.Offloader
-		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
+		e := t.replica.Broker.Engine
+		e.Locked(func() { e.State.PackEagerly = p.sim.seed%3 == 0 })
 	}
 	return p.broker
 }

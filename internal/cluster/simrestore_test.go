@@ -140,8 +140,10 @@ func (s *sim) auditBackup(restores int) {
 }
 
 func simEndOf(b *broker.Broker, p simPartition) (end queend.Offset) {
-	svc := b.Offloader
-	svc.Locked(func() { end = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.queue), p.name).End })
+	e := b.Engine
+	e.Locked(func() {
+		end = e.State.Partition(e.State.Queue(state.DefaultTenant, p.queue), p.name).End
+	})
 	return end
 }
 

@@ -37,23 +37,23 @@ func (svc *Telemetry) RecordAudit(ctx context.Context, tenant queend.ID, entry A
 	if tenant != state.DefaultTenant {
 		fields = append(fields, "tenant", tenant.String())
 	}
-	svc.Config.Log.Info("audit", fields...)
+	svc.engine.Config.Log.Info("audit", fields...)
 	payload := entry.encode()
 	var lsn queend.LSN
-	svc.Locked(func() { lsn = svc.appendAudit(tenant, payload, entry.At) })
-	return svc.Await(ctx, lsn)
+	svc.engine.Locked(func() { lsn = svc.appendAudit(tenant, payload, entry.At) })
+	return svc.engine.Await(ctx, lsn)
 }
 
 // appendAudit stores an encoded entry and trims the trail. The caller holds the lock.
 func (svc *Telemetry) appendAudit(tenant queend.ID, payload []byte, at int64) queend.LSN {
 	p := svc.ensureAuditPartition(tenant)
-	rec := svc.Begin()
-	id := svc.MintID(rec.Timestamp)
+	rec := svc.engine.Begin()
+	id := svc.engine.MintID(rec.Timestamp)
 	rec.AddMessage(p.ID, p.End, &segment.Message{ID: id, TxnID: auditTxnID(id, at), Payload: payload})
 	if start := p.End + 1 - AuditEntriesKept; start > p.Start {
 		rec.Add(&state.LogStart{Partition: p.ID, Start: start})
 	}
-	return svc.Commit(rec)
+	return svc.engine.Commit(rec)
 }
 
 // AppendsAudit reports whether an event adds the entry with a number and a request id to a trail.
@@ -72,15 +72,15 @@ func (svc *Telemetry) ensureAuditPartition(tenant queend.ID) *state.Partition {
 		return p
 	}
 	svc.ensureInternalQueue(auditOwner, auditQueue, 0)
-	rec := svc.Begin()
-	rec.Add(svc.NewPartition(rec, svc.State.Queue(auditOwner, auditQueue).ID, tenant.String()))
-	svc.Commit(rec)
+	rec := svc.engine.Begin()
+	rec.Add(svc.engine.NewPartition(rec, svc.state.Queue(auditOwner, auditQueue).ID, tenant.String()))
+	svc.engine.Commit(rec)
 	return svc.auditPartition(tenant)
 }
 
 // auditPartition returns nil before the tenant's first entry.
 func (svc *Telemetry) auditPartition(tenant queend.ID) *state.Partition {
-	return svc.State.PartitionNamed(auditOwner, auditQueue, tenant.String())
+	return svc.state.PartitionNamed(auditOwner, auditQueue, tenant.String())
 }
 
 // AuditQuery selects entries of a tenant's trail. Zero filters match all.
@@ -124,7 +124,7 @@ func (svc *Telemetry) Audit(ctx context.Context, q AuditQuery) (AuditPage, error
 		if full, err := page.add(&q, engine.ScopeOf(ctx), msgs); err != nil {
 			return page, err
 		} else if full || len(msgs) == 0 || msgs[0].Time < q.From {
-			return page, svc.AwaitAll(ctx)
+			return page, svc.engine.AwaitAll(ctx)
 		}
 		end = msgs[0].Offset
 	}
@@ -160,7 +160,7 @@ const auditStep = 512
 // their number bounds the read.
 func (svc *Telemetry) readAuditBefore(tenant queend.ID, end queend.Offset) ([]segment.Message, error) {
 	var v *store.View
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		if p := svc.auditPartition(tenant); p != nil {
 			end = min(end, p.End)
 			if from := max(end-auditStep, p.Start); from < end {

@@ -109,8 +109,8 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 	report := &BacklogReport{Matched: len(queues)}
 	page, offset := newFirstRows(query.Limit, query.Sort.less), min(max(query.Offset, 0), len(queues))
 	page.limit += offset
-	svc.Locked(func() {
-		pace := pacer{svc: svc, now: svc.Now()}
+	svc.engine.Locked(func() {
+		pace := pacer{svc: svc, now: svc.engine.Now()}
 		var row QueueBacklog
 		for _, q := range queues {
 			svc.fillBacklog(&row, q, pace.now)
@@ -124,8 +124,8 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 			}
 			pace.step(1 + len(row.Groups))
 		}
-		report.Now, report.PopMaintenance, report.PushMaintenance = pace.now, svc.State.PopMaintenance, svc.State.Maintenance
-		report.MemoryWarning = svc.MemoryAdvice()
+		report.Now, report.PopMaintenance, report.PushMaintenance = pace.now, svc.state.PopMaintenance, svc.state.Maintenance
+		report.MemoryWarning = svc.engine.MemoryAdvice()
 	})
 	rows := page.rows()
 	report.Queues = rows[min(offset, len(rows)):]
@@ -139,15 +139,15 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 			row.Groups[i].Where = row.Groups[i].filter.String()
 		}
 	}
-	return report, svc.AwaitAll(ctx)
+	return report, svc.engine.AwaitAll(ctx)
 }
 
 // selectQueues returns the queues that match, and those of them that must be measured. It does not
 // use Scanner.QueuesOf, whose sorting would cost a report of many queues more than all the rest.
 func (svc *Service) selectQueues(scope queend.Scope, query *BacklogQuery) (queues []*state.Queue, outdated []outdatedQueue) {
 	part := strings.ToLower(query.Contains)
-	svc.Locked(func() {
-		pace := pacer{svc: svc, now: svc.Now()}
+	svc.engine.Locked(func() {
+		pace := pacer{svc: svc, now: svc.engine.Now()}
 		take := func(q *state.Queue) {
 			if q.Tenant != query.Tenant || q.IsInternal() || !scope.Allows(q.Name) || part != "" && !strings.Contains(strings.ToLower(q.Name), part) {
 				return
@@ -158,14 +158,14 @@ func (svc *Service) selectQueues(scope queend.Scope, query *BacklogQuery) (queue
 			}
 		}
 		if query.Queue != nil {
-			if q := svc.State.Queue(query.Tenant, *query.Queue); q != nil {
+			if q := svc.state.Queue(query.Tenant, *query.Queue); q != nil {
 				take(q)
 			}
 			return
 		}
 		svc.forgetDeleted(&pace)
-		queues = make([]*state.Queue, 0, len(svc.State.Queues))
-		for _, q := range svc.State.Queues {
+		queues = make([]*state.Queue, 0, len(svc.state.Queues))
+		for _, q := range svc.state.Queues {
 			take(q)
 			pace.step(1)
 		}
@@ -192,7 +192,7 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		row.Status, row.Backlog, row.OldestAge, row.DrainSeconds = StatusNoGroup, m.retained, max(now-m.oldest, 0), math.Inf(1)
 	}
 	for i := range m.Groups {
-		g := svc.State.Groups[m.details[i].group]
+		g := svc.state.Groups[m.details[i].group]
 		if g == nil {
 			continue // deleted since the measurement
 		}

@@ -14,7 +14,7 @@ type Reader struct{ Queue, Group string }
 // none, that was true of all at one instant.
 func (svc *Service) Busy(ctx context.Context, tenant queend.ID, readers []Reader) (queues []string, err error) {
 	for {
-		before := svc.Log.Last()
+		before := svc.engine.Log.Last()
 		for _, r := range readers {
 			busy, err := svc.isBusy(ctx, tenant, r)
 			if err != nil {
@@ -24,7 +24,8 @@ func (svc *Service) Busy(ctx context.Context, tenant queend.ID, readers []Reader
 				queues = append(queues, r.Queue)
 			}
 		}
-		if len(queues) > 0 || svc.Log.Last() == before { // or else a job may have moved to a queue that was passed
+		// Or else a job may have moved to a queue that was passed.
+		if len(queues) > 0 || svc.engine.Log.Last() == before {
 			return queues, nil
 		}
 		if err := ctx.Err(); err != nil {
@@ -35,8 +36,8 @@ func (svc *Service) Busy(ctx context.Context, tenant queend.ID, readers []Reader
 
 func (svc *Service) isBusy(ctx context.Context, tenant queend.ID, r Reader) (busy bool, err error) {
 	var g *state.Group
-	svc.Locked(func() {
-		if q := svc.State.Queue(tenant, r.Queue); q != nil {
+	svc.engine.Locked(func() {
+		if q := svc.state.Queue(tenant, r.Queue); q != nil {
 			g = q.Groups[state.OrQueueMode(r.Group)]
 		}
 		busy = g == nil || !g.Popped

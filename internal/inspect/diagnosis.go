@@ -145,7 +145,7 @@ func (svc *Service) Diagnose(ctx context.Context, tenant queend.ID, queue, group
 	d := &Diagnosis{Queue: e.queue, Group: e.group, NeverConsumed: !e.delivered, Lag: e.lag, OldestAge: e.oldestAge(e.now), Findings: e.findings()}
 	d.Jobs = e.jobs.JobCounts
 	d.Healthy = !slices.ContainsFunc(d.Findings, isProblem)
-	return d, svc.AwaitAll(ctx)
+	return d, svc.engine.AwaitAll(ctx)
 }
 
 func isProblem(f Finding) bool { return f.Severity == SeverityProblem }
@@ -155,7 +155,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	if err != nil {
 		return nil, err
 	}
-	e := &evidence{survey: v, queue: g.Queue.Name, group: g.Name, hasBucket: svc.Bucket != nil, rows: map[*tally]*GroupPartition{}}
+	e := &evidence{survey: v, queue: g.Queue.Name, group: g.Name, hasBucket: svc.engine.Bucket != nil, rows: map[*tally]*GroupPartition{}}
 	for _, t := range []*tally{&v.ready, &v.outranked, &v.damaged, &v.failing, &v.unsettled, &v.retryDelay} {
 		if t.partitions == 0 {
 			continue
@@ -169,9 +169,9 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 			v.damaged.add(&t.example, t.example.lag, t.example.lag) // no pop has run into it yet
 		}
 	}
-	svc.Locked(func() {
-		e.clock, e.now, e.brokerStarted = &svc.State.Clock, svc.Now(), svc.delivery.Started
-		e.inCluster = svc.Replica != nil
+	svc.engine.Locked(func() {
+		e.clock, e.now, e.brokerStarted = &svc.state.Clock, svc.engine.Now(), svc.delivery.Started
+		e.inCluster = svc.engine.Replica != nil
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)
 		if p := v.passed.example.partition; p != nil {
@@ -180,8 +180,8 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 			e.start = g.Seed
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
-		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance
-		e.memoryWarning, e.memoryFull = svc.MemoryWarning(), svc.MemoryLevel() >= engine.MemoryFull
+		e.popMaintenance, e.pushMaintenance = svc.state.PopMaintenance, svc.state.Maintenance
+		e.memoryWarning, e.memoryFull = svc.engine.MemoryWarning(), svc.engine.MemoryLevel() >= engine.MemoryFull
 		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
 		e.limits = v.limitsOf(g)
 		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)

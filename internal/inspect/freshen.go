@@ -45,7 +45,7 @@ func (svc *Service) freshen(outdated []outdatedQueue, named bool) {
 	if len(outdated) == 0 {
 		return
 	}
-	r, began := &svc.ration, svc.Config.Now()
+	r, began := &svc.ration, svc.engine.Config.Now()
 	slices.SortFunc(outdated, func(x, y outdatedQueue) int { return cmp.Compare(y.urgency(began), x.urgency(began)) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +55,7 @@ func (svc *Service) freshen(outdated []outdatedQueue, named bool) {
 	for _, o := range outdated {
 		switch {
 		case o.last == nil:
-			budget := (began + firstMeasurements - svc.Config.Now()) * visitsPerMicro
+			budget := (began + firstMeasurements - svc.engine.Config.Now()) * visitsPerMicro
 			if o.visits > budget || !svc.measureWithin(o.queue, &budget) {
 				later = append(later, o.queue)
 			}
@@ -106,10 +106,10 @@ func (svc *Service) measureLeftovers() {
 	queues := r.background
 	r.background, r.running = nil, queues != nil
 	r.mu.Unlock()
-	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
+	for i := 0; i < len(queues) && !svc.engine.Stopping(); i++ {
 		var current bool // a report may have measured it meanwhile
-		svc.LockedFor(engine.TaskGauges, func() {
-			current = svc.holds(svc.measured[queues[i].ID], queues[i], svc.Now())
+		svc.engine.LockedFor(engine.TaskGauges, func() {
+			current = svc.holds(svc.measured[queues[i].ID], queues[i], svc.engine.Now())
 		})
 		if !current {
 			svc.measureInBackground(queues[i])

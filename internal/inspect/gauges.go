@@ -78,7 +78,7 @@ func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
 }
 
 func (svc *Service) versionOf(q *state.Queue) version {
-	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance, bucketFails: svc.Tasks.Failing(engine.TaskObjectRead)}
+	return version{changes: traffic.Of(q).Changes, popsOff: svc.state.PopMaintenance, bucketFails: svc.engine.Tasks.Failing(engine.TaskObjectRead)}
 }
 
 // Gauges returns the gauges of the queues of all tenants, in a time that does not depend on the
@@ -116,7 +116,7 @@ func (svc *Service) RefreshGauges() {
 	}
 	_, outdated := svc.sortOut(engine.TaskGauges)
 	for _, o := range outdated {
-		if o.rested && !svc.Stopping() {
+		if o.rested && !svc.engine.Stopping() {
 			svc.measureInBackground(o.queue)
 		}
 	}
@@ -124,7 +124,7 @@ func (svc *Service) RefreshGauges() {
 
 func (svc *Service) measureInBackground(q *state.Queue) {
 	if _, err := svc.measure(engine.TaskGauges, q, new(int64(math.MaxInt64))); err != nil {
-		svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue", q.Name)
+		svc.engine.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue", q.Name)
 	}
 }
 
@@ -143,11 +143,11 @@ func outdatedAt(q *state.Queue, last *measurement, now int64) outdatedQueue {
 
 // forgetDeleted drops the measurements of deleted queues, once there are more measurements than queues.
 func (svc *Service) forgetDeleted(pace *pacer) {
-	if len(svc.measured) <= len(svc.State.Queues) {
+	if len(svc.measured) <= len(svc.state.Queues) {
 		return
 	}
 	for id := range svc.measured {
-		if svc.State.Queues[id] == nil {
+		if svc.state.Queues[id] == nil {
 			delete(svc.measured, id)
 		}
 		pace.step(1)
@@ -156,10 +156,10 @@ func (svc *Service) forgetDeleted(pace *pacer) {
 
 // sortOut returns the gauges that still hold, and the other queues in the order of their cost.
 func (svc *Service) sortOut(job engine.TaskKind) (current []QueueGauges, outdated []outdatedQueue) {
-	svc.LockedFor(job, func() {
-		pace := pacer{svc: svc, now: svc.Now()}
+	svc.engine.LockedFor(job, func() {
+		pace := pacer{svc: svc, now: svc.engine.Now()}
 		svc.forgetDeleted(&pace)
-		for _, q := range svc.State.Queues {
+		for _, q := range svc.state.Queues {
 			switch m := svc.measured[q.ID]; {
 			case q.IsInternal():
 			case svc.holds(m, q, pace.now):
@@ -196,8 +196,8 @@ func (svc *Service) measure(job engine.TaskKind, q *state.Queue, budget *int64) 
 	m := &measurement{QueueGauges: QueueGauges{Tenant: q.Tenant, Queue: q.Name}, until: state.Never, oldest: state.Never}
 	var groups []*state.Group
 	var walk, delay, backlog int64
-	svc.LockedFor(job, func() {
-		m.at, m.version = svc.Now(), svc.versionOf(q)
+	svc.engine.LockedFor(job, func() {
+		m.at, m.version = svc.engine.Now(), svc.versionOf(q)
 		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
 		groups, walk = slices.Collect(q.ActiveGroups), int64(q.Busy()+visitsPerGroup)
 		m.visits = walk + int64(q.DeadLetters.Len())
@@ -234,20 +234,20 @@ func (svc *Service) measure(job engine.TaskKind, q *state.Queue, budget *int64) 
 			Leased: v.leased.partitions + v.jobs.running.partitions, Blocked: v.blocked, Jobs: v.jobs.JobCounts,
 			DeadLetters: deadLetters[g.Name],
 		}
-		svc.LockedFor(job, func() {
+		svc.engine.LockedFor(job, func() {
 			if gauges.Paused = g.Paused(m.at); gauges.Paused {
 				m.until = min(m.until, g.PausedUntil)
 			}
 			gauges.Parallel, gauges.OpenJobs = q.Options.Parallel, delivery.Of(g).OpenJobs
 			var limited bool
-			if gauges.Workable, limited = v.workable(g, svc.Now()); limited {
+			if gauges.Workable, limited = v.workable(g, svc.engine.Now()); limited {
 				m.until = min(m.until, m.at+state.Second)
 			}
 		})
 		m.Groups = append(m.Groups, gauges)
 		m.details, backlog = append(m.details, detailOf(g, v, delay, m.at)), max(backlog, v.lag)
 	}
-	svc.LockedFor(job, func() {
+	svc.engine.LockedFor(job, func() {
 		if last := svc.measured[q.ID]; last == nil || last.at <= m.at { // a newer measurement may have finished first
 			svc.measured[q.ID] = m
 			traffic.NoteMeasured(q, m.version.changes, backlog)
@@ -261,7 +261,7 @@ func (svc *Service) countDeadLetters(job engine.TaskKind, q *state.Queue) map[st
 	counts := map[string]int{}
 	for last := (*state.DeadLetter)(nil); ; runtime.Gosched() {
 		var some []*state.DeadLetter
-		svc.LockedFor(job, func() { some = q.DeadLetters.After(last, store.ScanStep) })
+		svc.engine.LockedFor(job, func() { some = q.DeadLetters.After(last, store.ScanStep) })
 		for _, last = range some {
 			counts[last.Group]++ // a dead letter's group never changes
 		}

@@ -35,25 +35,25 @@ func (h *Health) Degraded() bool {
 
 // Health does not wait for the log.
 func (svc *Telemetry) Health() Health {
-	full, percent := svc.DiskFull()
+	full, percent := svc.engine.DiskFull()
 	h := Health{
-		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Tasks.Statuses(),
+		Writable: svc.engine.Log.Err() == nil, LogWriter: svc.engine.Log.Writer().String(), Encryption: "off", Jobs: svc.engine.Tasks.Statuses(),
 		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.ObjectReads().Lost,
-		Memory: svc.Memory(), MemoryWarning: svc.MemoryAdvice(),
+		Memory: svc.engine.Memory(), MemoryWarning: svc.engine.MemoryAdvice(),
 	}
-	svc.Locked(func() { h.Held = svc.State.Held() })
-	if h.Undecryptable = svc.Keys.Undecryptable.Load(); h.Undecryptable > 0 {
-		h.EncryptionError = svc.Keys.KeyError().Error()
+	svc.engine.Locked(func() { h.Held = svc.state.Held() })
+	if h.Undecryptable = svc.engine.Keys.Undecryptable.Load(); h.Undecryptable > 0 {
+		h.EncryptionError = svc.engine.Keys.KeyError().Error()
 	}
-	if svc.Config.EncryptionKey != nil {
+	if svc.engine.Config.EncryptionKey != nil {
 		h.Encryption = "on"
 		if h.Undecryptable > 0 {
 			h.Encryption = "wrong_key"
 		}
 		return h
 	}
-	svc.Locked(func() {
-		for _, q := range svc.State.Queues {
+	svc.engine.Locked(func() {
+		for _, q := range svc.state.Queues {
 			if q.Options.EncryptionEnabled {
 				h.Encryption = "plaintext"
 			}

@@ -16,16 +16,16 @@ import (
 // the queues that have changed since their last sample.
 func (svc *Service) SampleBacklogs() {
 	var queues []*state.Queue
-	svc.LockedFor(engine.TaskHistory, func() {
-		now := svc.Now()
-		for _, q := range svc.State.Queues {
+	svc.engine.LockedFor(engine.TaskHistory, func() {
+		now := svc.engine.Now()
+		for _, q := range svc.state.Queues {
 			if !q.IsInternal() && traffic.WantsBacklog(q, now) {
 				queues = append(queues, q)
 			}
 		}
 	})
 	slices.SortFunc(queues, state.CompareQueues)
-	for i := 0; i < len(queues) && !svc.Stopping(); i++ {
+	for i := 0; i < len(queues) && !svc.engine.Stopping(); i++ {
 		svc.sampleBacklog(queues[i])
 	}
 }
@@ -35,8 +35,8 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	var changes uint64
 	var groups []*state.Group
 	var due bool
-	svc.LockedFor(engine.TaskHistory, func() {
-		counters, now := traffic.Of(q), svc.Now()
+	svc.engine.LockedFor(engine.TaskHistory, func() {
+		counters, now := traffic.Of(q), svc.engine.Now()
 		changes, groups = counters.Changes, slices.Collect(q.ActiveGroups)
 		if messages, current := traffic.KnownBacklog(q); current {
 			svc.traffic.NoteBacklog(q, changes, messages)
@@ -55,21 +55,21 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	for _, g := range groups {
 		var lag int64
 		if _, err := svc.walk(ctx, g, "", skipFinished, func(s *standing, _ int64) { lag += s.lag }); err != nil {
-			svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue", q.Name)
+			svc.engine.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue", q.Name)
 			return
 		}
 		backlog = max(backlog, lag)
 	}
-	svc.LockedFor(engine.TaskHistory, func() { svc.traffic.NoteBacklog(q, changes, backlog) })
+	svc.engine.LockedFor(engine.TaskHistory, func() { svc.traffic.NoteBacklog(q, changes, backlog) })
 }
 
 // eachPartition calls visit, which needs no disk, for a view of each partition of a walk, in short holds of the lock.
 func (svc *Service) eachPartition(
 	job engine.TaskKind, q *state.Queue, begin func() state.Walk, visit func(*state.Partition),
 ) {
-	svc.LockedFor(job, func() {
-		for walk := begin(); ; svc.Unlocked(runtime.Gosched) {
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
+	svc.engine.LockedFor(job, func() {
+		for walk := begin(); ; svc.engine.Unlocked(runtime.Gosched) {
+			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
 				visit(p)
 			}
 			if walk.Done() {

@@ -32,7 +32,7 @@ const (
 // gatherJobs completes the evidence. The caller does not hold the lock.
 func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 	var sample []*state.JobSpan
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		e.openJobs = delivery.Of(g).OpenJobs
 		fifo := strings.HasSuffix(g.Queue.Name, header.FIFOSuffix)
 		e.maySwitch = !e.options.Parallel && !fifo

@@ -85,14 +85,14 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 		last := page.last
 		nextAfter = bookmark{"leases", last.Since, []string{last.Queue, last.Group, last.Partition}}.String()
 	}
-	return page.rows(), nextAfter, svc.AwaitAll(ctx)
+	return page.rows(), nextAfter, svc.engine.AwaitAll(ctx)
 }
 
 // eachLease calls visit under the lock for each partition with a live lease that the query covers.
 // It must not keep the row.
 func (svc *Service) eachLease(q *WorkQuery, visit func(*state.Group, *Lease)) {
-	svc.Locked(func() {
-		pace := pacer{svc: svc, now: svc.Now()}
+	svc.engine.Locked(func() {
+		pace := pacer{svc: svc, now: svc.engine.Now()}
 		var row Lease
 		for id, held := range svc.delivery.Leases() {
 			spans := len(held)

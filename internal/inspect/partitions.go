@@ -166,7 +166,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 	if q.Sort == ByAge { // the walk may have used estimates
 		slices.SortStableFunc(rows, func(x, y GroupPartition) int { return cmp.Compare(x.headTime(), y.headTime()) })
 	}
-	return rows, nextAfter, svc.AwaitAll(ctx)
+	return rows, nextAfter, svc.engine.AwaitAll(ctx)
 }
 
 // headTime orders rows by age. A head that is offloaded or cannot be read comes first.
@@ -219,7 +219,7 @@ func (svc *Service) describe(
 
 // readableError returns the beginning of a stored error, which may be encrypted.
 func (svc *Service) readableError(stored string) string {
-	return delivery.Shorten(svc.Keys.DecryptText(stored), delivery.MaxFailureText)
+	return delivery.Shorten(svc.engine.Keys.DecryptText(stored), delivery.MaxFailureText)
 }
 
 // nextDelivered returns the message that a group is processing or will get next: the head, or for a

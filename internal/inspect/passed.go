@@ -26,9 +26,9 @@ func (svc *Service) FilteredOut() []Passed {
 // countPassed returns the counts above 0, for all tenants. Unlike gauges they need no walk over partitions, so they
 // are always current.
 func (svc *Service) countPassed(counter func(*state.Group) uint64) (all []Passed) {
-	svc.Locked(func() {
-		pace := pacer{svc: svc, now: svc.Now()}
-		for _, q := range svc.State.Queues {
+	svc.engine.Locked(func() {
+		pace := pacer{svc: svc, now: svc.engine.Now()}
+		for _, q := range svc.state.Queues {
 			for _, g := range q.Groups {
 				if n := counter(g); n > 0 {
 					all = append(all, Passed{q.Tenant, q.Name, g.Name, n})

@@ -40,7 +40,7 @@ func (svc *Queries) ScanDepth(ctx context.Context, tenant queend.ID, name string
 	}
 	d := &Depth{Queue: name, Group: group}
 	var began int64
-	svc.Locked(func() { began = svc.Now() })
+	svc.engine.Locked(func() { began = svc.engine.Now() })
 	count := func(lookup *store.IDLookup, p *state.Partition) bool {
 		row, conflated, ready := svc.depthOf(lookup, p, group, began)
 		if !ready {
@@ -54,7 +54,8 @@ func (svc *Queries) ScanDepth(ctx context.Context, tenant queend.ID, name string
 		return true
 	}
 	if visit == nil {
-		err = cmp.Or(svc.scanner.Busy(ctx, q, func() bool { return d.addFinished(q) }, count, nil), svc.AwaitAll(ctx))
+		err = cmp.Or(svc.scanner.Busy(ctx, q, func() bool { return d.addFinished(q) }, count, nil),
+			svc.engine.AwaitAll(ctx))
 	} else {
 		emit := func() error { return store.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) }
 		err = svc.scanner.Partitions(ctx, q, page, count, emit)
@@ -95,7 +96,7 @@ func (d *Depth) addFinished(q *state.Queue) bool {
 }
 
 func (svc *Queries) depthOf(lookup *store.IDLookup, p *state.Partition, group *string, began int64) (row DepthRow, conflated, ready bool) {
-	now := svc.Now()
+	now := svc.engine.Now()
 	s, ready := unread(p), true
 	switch {
 	case group == nil:

@@ -88,11 +88,11 @@ type pendingFetch struct {
 // is missing, and the request fails if that is at its first message.
 func (svc *Queries) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 	x := &pendingFetch{svc: svc, req: &r}
-	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
-	defer svc.Locked(x.stopWaiting)
+	svc.engine.Locked(func() { x.due = svc.engine.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
+	defer svc.engine.Locked(x.stopWaiting)
 	for {
 		var waits bool
-		svc.Locked(func() { waits = x.prepare() })
+		svc.engine.Locked(func() { waits = x.prepare() })
 		if err := x.read(ctx); err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (svc *Queries) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 			return nil, engine.ErrReadDeadline
 		}
 	}
-	if err := svc.AwaitAll(ctx); err != engine.ErrRetired {
+	if err := svc.engine.AwaitAll(ctx); err != engine.ErrRetired {
 		return x.out, err
 	}
 	return nil, engine.ErrNotLeader
@@ -127,7 +127,7 @@ func (x *pendingFetch) prepare() (waits bool) {
 	for i := range x.req.Entries {
 		x.views[i] = x.entry(&x.req.Entries[i], &x.out[i])
 	}
-	if x.failed || x.waiter != nil && x.waiter.Expired || svc.delivery.Closing || svc.Now() >= x.due {
+	if x.failed || x.waiter != nil && x.waiter.Expired || svc.delivery.Closing || svc.engine.Now() >= x.due {
 		return false
 	}
 	if x.waiter == nil {
@@ -135,7 +135,7 @@ func (x *pendingFetch) prepare() (waits bool) {
 		svc.delivery.ArmWaiter(x.waiter)
 	}
 	for i := range x.out {
-		key := delivery.FetchKey{Queue: svc.State.Queue(x.req.Tenant, x.out[i].Queue), Partition: x.out[i].Partition}
+		key := delivery.FetchKey{Queue: svc.state.Queue(x.req.Tenant, x.out[i].Queue), Partition: x.out[i].Partition}
 		svc.delivery.Fetches.Add(key, x.waiter)
 		x.keys = append(x.keys, key)
 	}
@@ -146,14 +146,14 @@ func (x *pendingFetch) prepare() (waits bool) {
 func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
 	out.Records = []segment.Message{}
-	q := x.svc.State.Queue(x.req.Tenant, e.Queue)
+	q := x.svc.state.Queue(x.req.Tenant, e.Queue)
 	if q == nil || q.IsInternal() {
 		out.Error, x.failed = FetchUnknown, true
 		return nil
 	}
-	p := x.svc.State.Partition(q, out.Partition)
+	p := x.svc.state.Partition(q, out.Partition)
 	if p == nil {
-		out.HighWatermark = x.svc.FirstOffset(q)
+		out.HighWatermark = x.svc.engine.FirstOffset(q)
 		out.LogStart = out.HighWatermark
 		return nil
 	}
@@ -178,7 +178,7 @@ func (x *pendingFetch) read(ctx context.Context) error {
 			}
 		}
 	}()
-	left, other := x.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	left, other := x.svc.engine.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	most, patience := cmp.Or(max(x.req.MaxBytes, 0), math.MaxInt64), &store.Patience{Context: ctx}
 	for i, v := range x.views {
 		if v == nil || left <= 0 || other <= 0 || x.bytes >= most {
@@ -198,8 +198,8 @@ func (x *pendingFetch) read(ctx context.Context) error {
 			return err
 		}
 		for k := range msgs {
-			x.svc.Keys.DecryptMessage(&msgs[k])
-			msgs[k].Time = x.svc.State.Clock.CreatedAt(x.out[i].partition, msgs[k].Time)
+			x.svc.engine.Keys.DecryptMessage(&msgs[k])
+			msgs[k].Time = x.svc.state.Clock.CreatedAt(x.out[i].partition, msgs[k].Time)
 			x.bytes += int64(max(len(msgs[k].Payload), 1))
 			left -= int64(len(msgs[k].Payload)) + fetchOverhead
 		}
@@ -236,9 +236,9 @@ func (x *pendingFetch) findDiverged(ctx context.Context) error {
 func (x *pendingFetch) decryptable(entry *Fetched, msgs []segment.Message) ([]segment.Message, error) {
 	for i := range msgs {
 		switch {
-		case !x.svc.Undecryptable(entry.encrypts, &msgs[i]):
+		case !x.svc.engine.Undecryptable(entry.encrypts, &msgs[i]):
 		case i == 0:
-			return nil, x.svc.MessageKeyRefusal(entry.Queue, entry.Partition, msgs[0].Offset)
+			return nil, x.svc.engine.MessageKeyRefusal(entry.Queue, entry.Partition, msgs[0].Offset)
 		default:
 			return msgs[:i], nil
 		}

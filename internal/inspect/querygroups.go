@@ -56,7 +56,7 @@ func (svc *Queries) ScanConsumerGroups(ctx context.Context, tenant queend.ID, pa
 			return err
 		}
 	}
-	return svc.AwaitAll(ctx)
+	return svc.engine.AwaitAll(ctx)
 }
 
 // groupsOfTenant returns the groups that have popped, sorted by name and queue. A nil name matches
@@ -64,7 +64,7 @@ func (svc *Queries) ScanConsumerGroups(ctx context.Context, tenant queend.ID, pa
 func (svc *Queries) groupsOfTenant(ctx context.Context, tenant queend.ID, name *string) []*state.Group {
 	var all []*state.Group
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for g := range q.ActiveGroups {
 				if name == nil || g.Name == *name {
 					all = append(all, g)
@@ -90,11 +90,11 @@ func (svc *Queries) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		return true
 	}
 	err := svc.scanner.Busy(ctx, g.Queue, addSums, func(lookup *store.IDLookup, p *state.Partition) bool {
-		s, ready := progressOf(lookup, g, p, svc.Now())
+		s, ready := progressOf(lookup, g, p, svc.engine.Now())
 		if !ready {
 			return false
 		}
-		since, ready := s.waitsSince(lookup, p, svc.Now())
+		since, ready := s.waitsSince(lookup, p, svc.engine.Now())
 		if !ready {
 			return false
 		}
@@ -117,17 +117,17 @@ func (svc *Queries) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 	}
 	at, found, err := oldest.run(svc)
 	var filter *where.Filter
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		row.Mode, row.Since, row.Created, row.Conflation = g.Mode, g.Start, g.Created, g.Conflation
 		row.Consumers = delivery.CountParked(g)
 		filter = g.Filter
-		if svc.State.ConsumedEarlier(g) {
+		if svc.state.ConsumedEarlier(g) {
 			row.State = GroupStable
 		}
 		if found {
-			row.MaxTimeLag = max(svc.Now()-at, 0)
+			row.MaxTimeLag = max(svc.engine.Now()-at, 0)
 		}
-		if row.MaxTimeLag > laggingAfter && waitsSince < svc.Now()-laggingAfter {
+		if row.MaxTimeLag > laggingAfter && waitsSince < svc.engine.Now()-laggingAfter {
 			row.State = GroupLagging
 		}
 	})
@@ -208,7 +208,7 @@ func (o *oldestSearch) run(svc *Queries) (at int64, found bool, err error) {
 		o.candidates = o.candidates[n:]
 		err = svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
 			some = slices.DeleteFunc(some, func(id queend.PartitionID) bool {
-				p := svc.State.Partitions.Peek(id)
+				p := svc.state.Partitions.Peek(id)
 				return p == nil || o.readExact(svc, lookup, p)
 			})
 			return len(some) == 0
@@ -221,7 +221,7 @@ func (o *oldestSearch) run(svc *Queries) (at int64, found bool, err error) {
 }
 
 func (o *oldestSearch) readExact(svc *Queries, lookup *store.IDLookup, p *state.Partition) (ready bool) {
-	s, ready := progressOf(lookup, o.group, p, svc.Now())
+	s, ready := progressOf(lookup, o.group, p, svc.engine.Now())
 	if !ready || s.pending == 0 {
 		return ready
 	}

@@ -26,7 +26,7 @@ type GroupStanding struct {
 
 // groupsOf fills d.Groups. letters are the dead letters of the message, the oldest first.
 func (svc *Queries) groupsOf(lookup *store.IDLookup, p *state.Partition, letters []*state.DeadLetter, d *MessageDetail) (ready bool) {
-	now, off := svc.Now(), d.Offset
+	now, off := svc.engine.Now(), d.Offset
 	dead := map[string]queend.ID{}
 	for _, l := range letters {
 		dead[l.Group] = l.ID

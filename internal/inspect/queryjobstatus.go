@@ -15,7 +15,7 @@ import (
 
 // mayBeUnusual reports whether the job of a message may be in another state than the cursors suggest.
 func (svc *Queries) mayBeUnusual(p *state.Partition, off queend.Offset) bool {
-	s := svc.State
+	s := svc.state
 	return s.OutcomeQueueOf(p.Queue) != nil || p.ExpiresFrom(off) || s.HasCancels(p)
 }
 

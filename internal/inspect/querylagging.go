@@ -86,12 +86,12 @@ func (svc *Queries) LaggingPage(ctx context.Context, tenant queend.ID, minAge in
 		}
 	}
 	var now int64
-	svc.Locked(func() { now = svc.Now() })
+	svc.engine.Locked(func() { now = svc.engine.Now() })
 	entries := store.Within(s.oldest.sorted(), page)
 	return func(yield func(LagRow) bool) {
 		for i := 0; i < len(entries) && yield(entries[i].row(now)); i++ {
 		}
-	}, s.total, svc.AwaitAll(ctx)
+	}, s.total, svc.engine.AwaitAll(ctx)
 }
 
 // lagSearch collects the rows of LaggingPage.
@@ -105,7 +105,7 @@ type lagSearch struct {
 
 // visitAll examines all groups of a partition together, since they mostly need the same reads.
 func (s *lagSearch) visitAll(lookup *store.IDLookup, p *state.Partition) bool {
-	total, found, ready, now := s.total, len(s.found), true, s.svc.Now()
+	total, found, ready, now := s.total, len(s.found), true, s.svc.engine.Now()
 	for g := range p.Queue.ActiveGroups {
 		ready = s.visit(lookup, g, p, now) && ready
 	}
@@ -159,9 +159,9 @@ type QueueLag struct {
 func (svc *Queries) ScanGroup(ctx context.Context, tenant queend.ID, name string, page store.Page, visit func(*QueueLag) error) error {
 	for _, g := range svc.groupsOfTenant(ctx, tenant, &name) {
 		part := QueueLag{Queue: g.Queue.Name}
-		svc.Locked(func() { part.Conflation, part.Where = g.Conflation, g.Filter.String() })
+		svc.engine.Locked(func() { part.Conflation, part.Where = g.Conflation, g.Filter.String() })
 		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {
-			now := svc.Now()
+			now := svc.engine.Now()
 			s, ready := progressOf(lookup, g, p, now)
 			if !ready {
 				return false
@@ -176,5 +176,5 @@ func (svc *Queries) ScanGroup(ctx context.Context, tenant queend.ID, name string
 			return err
 		}
 	}
-	return svc.AwaitAll(ctx)
+	return svc.engine.AwaitAll(ctx)
 }

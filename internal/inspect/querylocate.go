@@ -10,8 +10,8 @@ type Location struct {
 
 // LocatePartition finds a partition by its public id.
 func (svc *Queries) LocatePartition(tenant, id queend.ID) (at Location, found bool) {
-	svc.Locked(func() {
-		if p := svc.State.PartitionByUUID(id); p != nil && p.Queue.Tenant == tenant {
+	svc.engine.Locked(func() {
+		if p := svc.state.PartitionByUUID(id); p != nil && p.Queue.Tenant == tenant {
 			at, found = Location{Queue: p.Queue.Name, Partition: p.Name}, true
 		}
 	})
@@ -20,13 +20,13 @@ func (svc *Queries) LocatePartition(tenant, id queend.ID) (at Location, found bo
 
 // LocateDeadLetter finds where a dead letter came from.
 func (svc *Queries) LocateDeadLetter(tenant, id queend.ID) (at Location, found bool) {
-	svc.Locked(func() {
-		dl := svc.State.DeadLetters[id]
+	svc.engine.Locked(func() {
+		dl := svc.state.DeadLetters[id]
 		if found = dl != nil && dl.Queue.Tenant == tenant; !found {
 			return
 		}
 		at = Location{Queue: dl.Queue.Name, Group: dl.Group}
-		if p := svc.State.Partitions.Get(dl.Partition); p != nil {
+		if p := svc.state.Partitions.Get(dl.Partition); p != nil {
 			at.Partition = p.Name
 		}
 	})

@@ -66,19 +66,19 @@ func (svc *Queries) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	queues := svc.scanner.QueuesOf(ctx, q.Tenant, store.MatchQueues(q.Queue, q.Namespace, q.Task))
 	w := &pageSearch{svc: svc, query: &q, skip: max(q.Offset, 0)}
 	page := &MessagesPage{Messages: []Message{}}
-	svc.Locked(func() {
-		w.from, w.to = q.bounds(&svc.State.Clock, svc.Now())
+	svc.engine.Locked(func() {
+		w.from, w.to = q.bounds(&svc.state.Clock, svc.engine.Now())
 		page.Mode = modeOf(queues)
 	})
 	if q.Limit <= 0 {
-		return page, svc.AwaitAll(ctx)
+		return page, svc.engine.AwaitAll(ctx)
 	}
 	if err := w.find(ctx, queues); err != nil {
 		return nil, err
 	}
 	budget := svc.scanner.NewPageBudget(ctx)
 	err := store.ReadEach(ctx, svc.scanner, w.page, w.detail, func(m Message) bool {
-		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
+		m.WasEncrypted = svc.engine.Keys.DecryptMessage(&m.Message)
 		if !budget.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
 		}
@@ -91,7 +91,7 @@ func (svc *Queries) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	if err != nil {
 		return nil, err
 	}
-	return page, svc.AwaitAll(ctx)
+	return page, svc.engine.AwaitAll(ctx)
 }
 
 // bounds returns the query's time range as [from, to) in steady time.
@@ -154,7 +154,7 @@ func (svc *Queries) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 	}
 	ready = true
 	for g := range p.Queue.ActiveGroups {
-		s, ok := progressOf(lookup, g, p, svc.Now())
+		s, ok := progressOf(lookup, g, p, svc.engine.Now())
 		ready = ready && ok
 		switch {
 		case g.Name == state.QueueMode:
@@ -219,7 +219,7 @@ func (svc *Queries) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	defer lookup.Release()
 	messages := svc.store.NewLoader(lookup.Patience)
 	var d *MessageDetail
-	if err := svc.Plan(func() (ready bool) {
+	if err := svc.engine.Plan(func() (ready bool) {
 		d, ready = svc.findMessage(lookup, messages, tenant, id, txn, off)
 		return ready
 	}, func() error { return store.LoadBoth(lookup, messages) }); err != nil {
@@ -228,7 +228,7 @@ func (svc *Queries) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if d != nil {
 		err = svc.addJobs(ctx, tenant, d)
 	}
-	if err := cmp.Or(err, svc.AwaitAll(ctx)); err != nil {
+	if err := cmp.Or(err, svc.engine.AwaitAll(ctx)); err != nil {
 		return nil, err
 	}
 	if d == nil {
@@ -237,14 +237,14 @@ func (svc *Queries) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if err := messages.ReserveCopies(); err != nil {
 		return nil, err
 	}
-	d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
-	d.WasEncrypted = svc.Keys.DecryptMessage(&d.Message.Message)
+	d.Error, d.LastError = svc.engine.Keys.DecryptText(d.Error), svc.engine.Keys.DecryptText(d.LastError)
+	d.WasEncrypted = svc.engine.Keys.DecryptMessage(&d.Message.Message)
 	return d, nil
 }
 
 // findMessage returns nil if there is no such message.
 func (svc *Queries) findMessage(lookup *store.IDLookup, messages *store.MessageLoader, tenant, id queend.ID, txn []byte, off queend.Offset) (d *MessageDetail, ready bool) {
-	p := svc.State.PartitionByUUID(id)
+	p := svc.state.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
 		return nil, true
 	}

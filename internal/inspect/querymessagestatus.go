@@ -34,7 +34,7 @@ type statusView struct {
 // to the cursor of queue mode, or without one up to that of the slowest group. If only is not
 // empty, that group alone counts.
 func (svc *Queries) statusOf(lookup *store.IDLookup, p *state.Partition, only string) (v statusView, ready bool) {
-	v, ready = statusView{partition: p, now: svc.Now()}, true
+	v, ready = statusView{partition: p, now: svc.engine.Now()}, true
 	queueMode := p.Queue.Groups[state.QueueMode]
 	for g := range p.Queue.ActiveGroups {
 		if only != "" && g.Name != only {

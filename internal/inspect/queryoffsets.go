@@ -46,19 +46,19 @@ func (svc *Queries) FetchOffsets(ctx context.Context, tenant queend.ID, entries 
 	if err != nil {
 		return nil, err
 	}
-	return out, svc.AwaitAll(ctx)
+	return out, svc.engine.AwaitAll(ctx)
 }
 
 func (svc *Queries) findOffset(lookup *store.IDLookup, tenant queend.ID, e *OffsetEntry) (out FoundOffset, ready bool) {
 	out.Queue, out.Partition = e.Queue, cmp.Or(e.Partition, state.DefaultPartition)
-	q := svc.State.Queue(tenant, e.Queue)
+	q := svc.state.Queue(tenant, e.Queue)
 	if q == nil || q.IsInternal() {
 		out.Error = FetchUnknown
 		return out, true
 	}
-	p := svc.State.Partition(q, out.Partition)
+	p := svc.state.Partition(q, out.Partition)
 	if p == nil {
-		out.HighWatermark = svc.FirstOffset(q)
+		out.HighWatermark = svc.engine.FirstOffset(q)
 		out.LogStart = out.HighWatermark
 		return out, true
 	}
@@ -68,7 +68,7 @@ func (svc *Queries) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 		return out, ready
 	}
 	timestamp, ready := lookup.TimeAt(p, off)
-	out.Offset, out.Time = off, svc.State.Clock.CreatedAt(p.UUID, timestamp)
+	out.Offset, out.Time = off, svc.state.Clock.CreatedAt(p.UUID, timestamp)
 	out.Found = ready
 	return out, ready
 }
@@ -102,12 +102,12 @@ type Changed struct {
 // is readable when it returns, so safe is the next Since.
 func (svc *Queries) PartitionsChanged(ctx context.Context, tenant queend.ID, entries []ChangedEntry) (safe int64, out []Changed, err error) {
 	// Future records get timestamps after the newest one and not before now.
-	svc.Locked(func() { safe = svc.State.Clock.Wall(max(svc.State.LastTimestamp, svc.Now()-1)) })
+	svc.engine.Locked(func() { safe = svc.state.Clock.Wall(max(svc.state.LastTimestamp, svc.engine.Now()-1)) })
 	out = make([]Changed, len(entries))
 	for i := range entries {
 		out[i] = svc.changed(tenant, &entries[i])
 	}
-	return safe, out, svc.AwaitAll(ctx)
+	return safe, out, svc.engine.AwaitAll(ctx)
 }
 
 // cursorPrefix marks a valid page token.
@@ -132,7 +132,7 @@ func (svc *Queries) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	}
 	since := int64(state.BeforeAll)
 	if e.Since != nil {
-		for span := range svc.State.Clock.From(*e.Since) {
+		for span := range svc.state.Clock.From(*e.Since) {
 			since = span.Start // the earliest reading, because a partition that is left out would be missed
 			break
 		}
@@ -140,9 +140,9 @@ func (svc *Queries) changed(tenant queend.ID, e *ChangedEntry) Changed {
 	limit := min(max(cmp.Or(e.Limit, 1000), 1), 1000)
 	walk := q.WalkFrom(queend.PartitionID(min(after, math.MaxInt64)) + 1)
 	for more := true; more; {
-		svc.Locked(func() {
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(store.ScanStep))) {
-				out.add(&svc.State.Clock, p, since, limit)
+		svc.engine.Locked(func() {
+			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(store.ScanStep))) {
+				out.add(&svc.state.Clock, p, since, limit)
 				if out.Next != "" {
 					break
 				}

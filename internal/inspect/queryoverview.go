@@ -90,7 +90,7 @@ func (svc *Queries) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 			if v.Pending > 0 {
 				_, latest := p.TimestampBounds(v.slowest.Next)
 				newLags = append(newLags, float64(v.Pending))
-				newAges = append(newAges, state.Seconds(max(svc.Now()-latest, 0)))
+				newAges = append(newAges, state.Seconds(max(svc.engine.Now()-latest, 0)))
 			}
 		}, func() error {
 			ages, newAges = append(ages, newAges...), newAges[:0]
@@ -112,8 +112,8 @@ func (svc *Queries) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 	delete(tasks, "")
 	o.Namespaces, o.Tasks = len(namespaces), len(tasks)
 	o.TimeLag, o.OffsetLag = spreadOf(ages), spreadOf(lags)
-	svc.Locked(func() { o.At = svc.Now() })
-	return o, svc.AwaitAll(ctx)
+	svc.engine.Locked(func() { o.At = svc.engine.Now() })
+	return o, svc.engine.AwaitAll(ctx)
 }
 
 // BusyPartition is one of the partitions with the most pending messages.
@@ -134,7 +134,7 @@ func (svc *Queries) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, store.MatchQueues(name, "", "")) {
 		var last queend.PartitionID
 		offer := func(lookup *store.IDLookup, p *state.Partition) bool {
-			v, ready := svc.summarize(lookup, p, svc.Now())
+			v, ready := svc.summarize(lookup, p, svc.engine.Now())
 			if ready && p.ID > last {
 				last = p.ID
 				busiest.add(backlog{p.ID, v.Pending})
@@ -153,7 +153,7 @@ func (svc *Queries) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
 		err := svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
-			p := svc.State.Partitions.Peek(x.partition)
+			p := svc.state.Partitions.Peek(x.partition)
 			if p == nil {
 				return true
 			}
@@ -170,11 +170,11 @@ func (svc *Queries) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	slices.SortFunc(rows, func(x, y BusyPartition) int {
 		return cmp.Or(cmp.Compare(y.Pending, x.Pending), cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Partition, y.Partition))
 	})
-	return rows, svc.AwaitAll(ctx)
+	return rows, svc.engine.AwaitAll(ctx)
 }
 
 func (svc *Queries) busyPartition(lookup *store.IDLookup, p *state.Partition) (BusyPartition, bool) {
-	now := svc.Now()
+	now := svc.engine.Now()
 	v, ready := svc.summarize(lookup, p, now)
 	row := BusyPartition{
 		Queue: p.Queue.Name, Partition: p.Name, ID: p.UUID, Pending: v.Pending, Processing: v.Processing,

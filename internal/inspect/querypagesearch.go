@@ -84,7 +84,7 @@ func (s *pageSearch) find(ctx context.Context, queues []*state.Queue) error {
 	}
 	// Without a filter, only the dead letters of the page matter.
 	onPage, withDead := map[state.Address]bool{}, map[*state.Queue]bool{}
-	s.svc.Locked(func() {
+	s.svc.engine.Locked(func() {
 		for _, m := range s.page {
 			if m.partition.DeadLetters > 0 {
 				onPage[state.Address{Partition: m.partition.ID, Offset: m.off}], withDead[m.partition.Queue] = true, true
@@ -153,7 +153,7 @@ func (s *pageSearch) expand() {
 	h := s.heads[0]
 	s.heads[0].others = 0
 	page, _ := state.PageOf(h.partition)
-	for p := range s.svc.State.Partitions.Views(state.InPage(page, h.others)) {
+	for p := range s.svc.state.Partitions.Views(state.InPage(page, h.others)) {
 		if other, ok := s.firstHead(p, h.time+1); ok {
 			heap.Push(&s.heads, other)
 		}
@@ -185,11 +185,11 @@ func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, v
 	for _, q := range queues {
 		name, namesPool := s.query.Partition, false
 		if name != "" {
-			s.svc.Locked(func() { namesPool = q.Options.NamesPool(name) })
+			s.svc.engine.Locked(func() { namesPool = q.Options.NamesPool(name) })
 		}
 		if name != "" && !namesPool {
-			s.svc.Locked(func() {
-				if p := s.svc.State.Partition(q, name); p != nil {
+			s.svc.engine.Locked(func() {
+				if p := s.svc.state.Partition(q, name); p != nil {
 					visit(p)
 				}
 			})
@@ -223,7 +223,7 @@ func (s *pageSearch) run(ctx context.Context) error {
 					work += store.ScanStep
 					continue
 				}
-				p := s.svc.State.Partitions.Peek(s.heads[0].partition)
+				p := s.svc.state.Partitions.Peek(s.heads[0].partition)
 				if p != nil {
 					work += len(p.Queue.Groups)
 				}
@@ -302,7 +302,7 @@ func (s *pageSearch) advance(h *head) {
 	if s.skip > 0 {
 		s.skip--
 	} else {
-		s.page = append(s.page, messageRef{s.svc.State.Partitions.Get(h.partition), h.off, h.time})
+		s.page = append(s.page, messageRef{s.svc.state.Partitions.Get(h.partition), h.off, h.time})
 	}
 	h.off, h.exact = h.off-1, false
 }

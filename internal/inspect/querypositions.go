@@ -31,16 +31,16 @@ func (s *StoredPosition) read(g *state.Group, p *state.Partition) {
 // ReadPositions fills in entries that name a queue and a partition, which defaults to
 // DefaultPartition. It reads them all at one moment, so it sees a transaction whole or not at all.
 func (svc *Queries) ReadPositions(ctx context.Context, tenant queend.ID, group string, entries []StoredPosition) error {
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		for i := range entries {
 			e := &entries[i]
 			*e = StoredPosition{Queue: e.Queue, Partition: cmp.Or(e.Partition, state.DefaultPartition)}
-			if q := svc.State.Queue(tenant, e.Queue); q != nil && !q.IsInternal() {
-				e.read(q.Groups[group], svc.State.Partition(q, e.Partition))
+			if q := svc.state.Queue(tenant, e.Queue); q != nil && !q.IsInternal() {
+				e.read(q.Groups[group], svc.state.Partition(q, e.Partition))
 			}
 		}
 	})
-	return cmp.Or(svc.AwaitAll(ctx), svc.decryptMetadata(entries))
+	return cmp.Or(svc.engine.AwaitAll(ctx), svc.decryptMetadata(entries))
 }
 
 func (svc *Queries) decryptMetadata(positions []StoredPosition) error {
@@ -49,9 +49,9 @@ func (svc *Queries) decryptMetadata(positions []StoredPosition) error {
 		if !encryption.IsMarked(stored) {
 			continue
 		}
-		plain, decrypted := svc.Keys.Decrypt(stored)
+		plain, decrypted := svc.engine.Keys.Decrypt(stored)
 		if !decrypted {
-			return svc.KeyRefusal("the metadata of a position")
+			return svc.engine.KeyRefusal("the metadata of a position")
 		}
 		positions[i].Metadata = string(plain)
 	}
@@ -80,5 +80,5 @@ func (svc *Queries) EachPosition(ctx context.Context, tenant queend.ID, group st
 			return err
 		}
 	}
-	return svc.AwaitAll(ctx)
+	return svc.engine.AwaitAll(ctx)
 }

@@ -45,7 +45,7 @@ func (svc *Queries) ListQueues(ctx context.Context, c QueueQuery) ([]QueueRow, e
 			rows = append(rows, row)
 		}
 	}
-	return rows, svc.AwaitAll(ctx)
+	return rows, svc.engine.AwaitAll(ctx)
 }
 
 // describeQueue returns a row without counts. The caller holds the lock.
@@ -69,7 +69,7 @@ func (svc *Queries) queueRow(
 		return true
 	}
 	err := svc.scanner.Busy(ctx, q, addSums, func(lookup *store.IDLookup, p *state.Partition) (ready bool) {
-		v, ready = svc.summarize(lookup, p, svc.Now())
+		v, ready = svc.summarize(lookup, p, svc.engine.Now())
 		if !ready {
 			return false
 		}
@@ -127,7 +127,7 @@ func (svc *Queries) ScanQueue(ctx context.Context, tenant queend.ID, name string
 		return nil, err
 	}
 	d := &QueueDetail{}
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		d.QueueRow, d.Values, d.Options, d.Annotations = describeQueue(q), q.Options, q.Event().Values(nil), q.Annotations
 	})
 	emit := func() error { return store.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) }
@@ -140,7 +140,7 @@ func (svc *Queries) ScanQueue(ctx context.Context, tenant queend.ID, name string
 	listedAll := page != nil && page.Offset <= 0 && totals.Partitions < store.PageEnd(*page)
 	if err == nil && !listedAll {
 		totals, err = svc.queueRow(ctx, q, nil, nil)
-		err = cmp.Or(err, svc.AwaitAll(ctx))
+		err = cmp.Or(err, svc.engine.AwaitAll(ctx))
 	}
 	d.QueueRow = totals
 	return d, err
@@ -149,7 +149,7 @@ func (svc *Queries) ScanQueue(ctx context.Context, tenant queend.ID, name string
 // listInto returns a visitor that adds each partition to the rows of d, and to totals.
 func (svc *Queries) listInto(d *QueueDetail, totals *QueueRow) store.Visitor {
 	return func(lookup *store.IDLookup, p *state.Partition) bool {
-		v, ready := svc.summarize(lookup, p, svc.Now())
+		v, ready := svc.summarize(lookup, p, svc.engine.Now())
 		if !ready {
 			return false
 		}

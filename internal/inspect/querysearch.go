@@ -49,7 +49,7 @@ func (svc *Queries) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	if err != nil {
 		return nil, err
 	}
-	filter, err := svc.ParseFilter(q.Where)
+	filter, err := svc.engine.ParseFilter(q.Where)
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func (svc *Queries) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 		s.late = halfway.Done()
 	}
 	s.merge = pageSearch{svc: svc, query: new(q.MessagesQuery), group: q.Group, searching: true}
-	svc.Locked(func() {
-		s.merge.from, s.merge.to = q.bounds(&svc.State.Clock, svc.Now())
+	svc.engine.Locked(func() {
+		s.merge.from, s.merge.to = q.bounds(&svc.state.Clock, svc.engine.Now())
 		s.page.Mode = modeOf(queues)
 	})
 	if q.From == 0 {
@@ -85,7 +85,7 @@ func (svc *Queries) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	if s.stopped() {
 		s.page.Next = s.at.String()
 	}
-	return &s.page, svc.AwaitAll(ctx)
+	return &s.page, svc.engine.AwaitAll(ctx)
 }
 
 // searchedQueues refuses a queue or group that does not exist, because an empty result would look
@@ -173,7 +173,7 @@ func (s *search) examine(ctx context.Context, refs []messageRef) (n int, err err
 		return indexed[Message]{i, m}, found && (s.Status == "" || m.Status == s.Status), ready
 	}, func(got indexed[Message]) bool {
 		m := &got.value
-		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
+		m.WasEncrypted = svc.engine.Keys.DecryptMessage(&m.Message)
 		s.page.Messages = append(s.page.Messages, *m)
 		if s.full = !s.room.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) || len(s.page.Messages) == s.Limit; s.full {
 			n = got.index + 1
@@ -221,14 +221,14 @@ func (s *search) matches(p *state.Partition, m *segment.Message) (bool, error) {
 	switch {
 	case m.Time < s.merge.from, m.Time >= s.merge.to, s.Header != "" && !hasHeader(m.Headers, s.Header):
 		return false, nil
-	case readsPayload && svc.Undecryptable(true, m):
-		return false, svc.MessageKeyRefusal(p.Queue.Name, p.Name, m.Offset)
-	case s.filter != nil && !svc.Matches(s.filter, p.Queue.Name, p.Name, m):
+	case readsPayload && svc.engine.Undecryptable(true, m):
+		return false, svc.engine.MessageKeyRefusal(p.Queue.Name, p.Name, m.Offset)
+	case s.filter != nil && !svc.engine.Matches(s.filter, p.Queue.Name, p.Name, m):
 		return false, nil
 	case s.Contains == "":
 		return true, nil
 	}
-	svc.Keys.DecryptMessage(m)
+	svc.engine.Keys.DecryptMessage(m)
 	return payloadContains(m.Payload, s.Contains), nil
 }
 

@@ -27,7 +27,7 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 	defer s.sortPage()
 	var failed error
 	find := func(lookup *store.IDLookup, _ *store.MessageLoader, id queend.PartitionID) (idHit, bool, bool) {
-		p := s.merge.svc.State.Partitions.Get(id)
+		p := s.merge.svc.state.Partitions.Get(id)
 		if p == nil {
 			p = &state.Partition{ID: id} // a deleted one counts as searched
 		}

@@ -6,6 +6,7 @@ import (
 	"queend/internal/job"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -19,7 +20,8 @@ import (
 
 // Queries serves read-only requests. It has no state of its own.
 type Queries struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	scanner     *store.Scanner
 	traffic     *traffic.Recorder
@@ -32,5 +34,8 @@ func NewQueries(
 	e *engine.Engine, st *store.Store, sc *store.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
 	deadLetters *deadletter.Service, jobs *job.Service,
 ) *Queries {
-	return &Queries{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters, jobs: jobs}
+	return &Queries{
+		engine: e, state: e.State, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters,
+		jobs: jobs,
+	}
 }

@@ -53,7 +53,7 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		return nil, "", err
 	}
 	var groups []*state.Group
-	svc.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
+	svc.engine.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
 	var key ranked
 	err = svc.scanner.Each(ctx, q, func(p *state.Partition) {
 		if !strings.HasPrefix(p.Name, query.Prefix) {
@@ -88,14 +88,14 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 	if page.more {
 		nextAfter = order.bookmarkOf(keys[len(keys)-1])
 	}
-	return rows, nextAfter, svc.AwaitAll(ctx)
+	return rows, nextAfter, svc.engine.AwaitAll(ctx)
 }
 
 // describeForAll returns the row of a partition, or nil if the partition has been deleted. If the disk
 // is damaged, the backlog is an estimate.
 func (svc *Service) describeForAll(id queend.PartitionID, groups []*state.Group) (row *QueuePartition, err error) {
 	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
-		p := svc.State.Partitions.Peek(id)
+		p := svc.state.Partitions.Peek(id)
 		if p == nil {
 			row = nil
 			return true

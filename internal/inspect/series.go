@@ -47,23 +47,23 @@ func (svc *Telemetry) ScanTraffic(ctx context.Context, query TrafficQuery, visit
 		all[i].id = q.ID
 	}
 	var cut int64
-	svc.Locked(func() { cut = svc.traffic.MemoryStart() })
+	svc.engine.Locked(func() { cut = svc.traffic.MemoryStart() })
 	if query.From < cut {
 		if err := svc.addHistory(all, query, cut); err != nil {
 			return err
 		}
 	}
-	if err := svc.AwaitAll(ctx); err != nil {
+	if err := svc.engine.AwaitAll(ctx); err != nil {
 		return err
 	}
 	for i, q := range queues {
 		s := all[i]
 		all[i].Points = nil
-		svc.Locked(func() {
-			s.QueueStats = statsOf(q, svc.Now())
+		svc.engine.Locked(func() {
+			s.QueueStats = statsOf(q, svc.engine.Now())
 			s.add(traffic.Since(traffic.Of(q).Minutes, max(query.From, cut)), &query)
 			s.BacklogBefore, s.LatestBacklog = traffic.BacklogAt(q, query.From), traffic.LatestBacklog(q)
-			if s.BacklogBefore == nil && len(s.Points) == 0 && query.To > svc.Now()-state.Minute {
+			if s.BacklogBefore == nil && len(s.Points) == 0 && query.To > svc.engine.Now()-state.Minute {
 				s.BacklogBefore = s.LatestBacklog // the queue has been quiet ever since
 			}
 		})

@@ -23,7 +23,8 @@ import (
 
 // Service serves the requests of this package. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	store    *store.Store
 	scanner  *store.Scanner
 	traffic  *traffic.Recorder
@@ -42,7 +43,7 @@ func New(
 	cp *retention.Capacity, losses *retention.LossCounter,
 ) *Service {
 	return &Service{
-		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp, losses: losses,
+		engine: e, state: e.State, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp, losses: losses,
 		measured: map[queend.QueueID]*measurement{}, Signal: make(chan struct{}, 1),
 	}
 }
@@ -51,8 +52,8 @@ func New(
 // missing.
 func (svc *Service) groupNamed(tenant queend.ID, queue, group string) (g *state.Group, err error) {
 	group = state.OrQueueMode(group)
-	svc.Locked(func() {
-		q := svc.State.Queue(tenant, queue)
+	svc.engine.Locked(func() {
+		q := svc.state.Queue(tenant, queue)
 		if q == nil || q.IsInternal() {
 			err = errNoQueue(queue)
 		} else if g = q.Groups[group]; g == nil {

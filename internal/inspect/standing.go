@@ -205,7 +205,7 @@ func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Posit
 	switch {
 	case s.damaged && !s.jobs.passesDamage():
 		return Damaged, 0
-	case svc.State.PopMaintenance:
+	case svc.state.PopMaintenance:
 		return Paused, 0
 	case g.Paused(now):
 		return Paused, pauseEnd(g)

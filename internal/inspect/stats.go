@@ -39,12 +39,12 @@ type Stats struct {
 // Stats does not wait for the log.
 func (svc *Telemetry) Stats() Stats {
 	s := Stats{
-		Counters: svc.traffic.Meters.Counters(), Log: svc.Log.Stats(), LogLast: svc.Log.Last(), LogDurable: svc.Log.Durable(),
-		Admission: svc.Admission.Stats(), Spool: svc.admin.SpoolStatus(), Health: svc.Health(), Sync: svc.Config.Sync,
+		Counters: svc.traffic.Meters.Counters(), Log: svc.engine.Log.Stats(), LogLast: svc.engine.Log.Last(), LogDurable: svc.engine.Log.Durable(),
+		Admission: svc.engine.Admission.Stats(), Spool: svc.admin.SpoolStatus(), Health: svc.Health(), Sync: svc.engine.Config.Sync,
 		BootTime: svc.BootTime,
 	}
-	svc.Locked(func() {
-		st := svc.State
+	svc.engine.Locked(func() {
+		st := svc.state
 		s.Totals = st.Totals
 		s.Queues, s.Partitions, s.Groups = len(st.Queues), st.Partitions.Len(), len(st.Groups)
 		s.DeadLetters = len(st.DeadLetters)
@@ -59,7 +59,7 @@ func (svc *Telemetry) Stats() Stats {
 		}
 		s.Parked, s.Fetches, s.Leases = svc.delivery.CountWaiting()
 		s.Spool.Maintenance, s.Spool.PopMaintenance = st.Maintenance, st.PopMaintenance
-		s.OpenJobsBytes, s.MaxOpenJobsBytes = svc.delivery.OpenJobsBytes, svc.Config.OpenJobsBytes
+		s.OpenJobsBytes, s.MaxOpenJobsBytes = svc.delivery.OpenJobsBytes, svc.engine.Config.OpenJobsBytes
 		s.Storage = svc.store.Stats()
 	})
 	return s
@@ -83,10 +83,10 @@ type QueueStats struct {
 // QueueStats lists the queues of all tenants, by name.
 func (svc *Telemetry) QueueStats() []QueueStats {
 	var all []QueueStats
-	svc.Locked(func() {
-		now := svc.Now()
-		all = make([]QueueStats, 0, len(svc.State.Queues))
-		for _, q := range svc.State.Queues {
+	svc.engine.Locked(func() {
+		now := svc.engine.Now()
+		all = make([]QueueStats, 0, len(svc.state.Queues))
+		for _, q := range svc.state.Queues {
 			if !q.IsInternal() {
 				all = append(all, statsOf(q, now))
 			}

@@ -53,7 +53,7 @@ func (svc *Service) statusOf(g *GroupBacklog, d *groupDetail, demand *delivery.D
 	switch {
 	case g.Blocked > 0:
 		return StatusBlocked
-	case g.Paused || svc.State.PopMaintenance && g.Lag > 0:
+	case g.Paused || svc.state.PopMaintenance && g.Lag > 0:
 		return StatusPaused
 	case d.unattended && demand.Waiting == 0 && now-max(demand.LastPoll, svc.delivery.Started) >= silence:
 		return StatusNoWorker

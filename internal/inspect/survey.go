@@ -98,7 +98,7 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	addSums := func(sums *state.GroupSums) {
 		v.delivered = sums.Delivered > 0
 		v.passed = tally{partitions: sums.Passed, messages: sums.PassedMessages}
-		if p := svc.State.Partitions.Peek(sums.PassedExample); p != nil {
+		if p := svc.state.Partitions.Peek(sums.PassedExample); p != nil {
 			v.passed.example.partition, v.passed.score = p, p.Retained()
 		}
 	}
@@ -125,7 +125,7 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 		}
 	}
 	if !v.delivered { // after the walk, during which a partition may have been removed
-		svc.LockedFor(engine.TaskOf(ctx), func() { v.delivered = svc.State.ConsumedEarlier(g) })
+		svc.engine.LockedFor(engine.TaskOf(ctx), func() { v.delivered = svc.state.ConsumedEarlier(g) })
 	}
 	v.reads = reads
 	return v, err

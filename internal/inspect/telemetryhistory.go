@@ -21,13 +21,13 @@ const historyBytes = 1 << 20
 // minute if end is set or the flush interval is under a minute. It does nothing while the disk is
 // full.
 func (svc *Telemetry) SaveHistory(end bool) {
-	if svc.DiskIsFull() {
+	if svc.engine.DiskIsFull() {
 		return
 	}
 	var points []traffic.QueuePoint
-	svc.LockedFor(engine.TaskHistory, func() {
-		until := svc.Now() + 1
-		if !end && svc.Config.HistoryFlushMS*state.Millisecond >= state.Minute {
+	svc.engine.LockedFor(engine.TaskHistory, func() {
+		until := svc.engine.Now() + 1
+		if !end && svc.engine.Config.HistoryFlushMS*state.Millisecond >= state.Minute {
 			until -= until % state.Minute
 		}
 		points = svc.traffic.TakeUnsaved(until)
@@ -36,39 +36,39 @@ func (svc *Telemetry) SaveHistory(end bool) {
 		return
 	}
 	m := &segment.Message{Payload: traffic.EncodeHistory(points)}
-	svc.LockedFor(engine.TaskHistory, func() {
+	svc.engine.LockedFor(engine.TaskHistory, func() {
 		svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
 		svc.producer.PushInternal(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition, m)
 	})
 }
 
 func (svc *Telemetry) historySeconds() int64 {
-	return svc.Config.HistoryDays * int64(state.Day/state.Second)
+	return svc.engine.Config.HistoryDays * int64(state.Day/state.Second)
 }
 
 // InitHistory loads the recent history into memory as the last step of startup. An unreadable
 // history does not prevent the start.
 func (svc *Telemetry) InitHistory() {
 	var now int64
-	svc.Locked(func() {
-		now = svc.Now()
-		if svc.State.Queue(state.DefaultTenant, state.HistoryQueue) != nil && svc.Config.HistoryDays > 0 {
+	svc.engine.Locked(func() {
+		now = svc.engine.Now()
+		if svc.state.Queue(state.DefaultTenant, state.HistoryQueue) != nil && svc.engine.Config.HistoryDays > 0 {
 			svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
 		}
 	})
 	from := now - now%state.Minute - traffic.MinutesKept*state.Minute
 	err := svc.readHistory(engine.Request, from, func(points []traffic.QueuePoint) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for i := range points {
 				p := &points[i]
-				if q := svc.State.Queues[p.Queue]; q != nil && p.At >= from {
+				if q := svc.state.Queues[p.Queue]; q != nil && p.At >= from {
 					traffic.BucketAt(&traffic.Of(q).Minutes, p.At, traffic.MinutesKept).Merge(&p.TrafficPoint)
 				}
 			}
 		})
 	})
 	if err != nil {
-		svc.Report(engine.TaskHistory, err)
+		svc.engine.Report(engine.TaskHistory, err)
 		from = now
 	}
 	svc.traffic.CompleteFrom = from
@@ -80,7 +80,7 @@ func (svc *Telemetry) readHistory(job engine.TaskKind, from int64, take func(poi
 	next, err := svc.historySince(job, from)
 	for err == nil {
 		var v *store.View
-		svc.LockedFor(job, func() {
+		svc.engine.LockedFor(job, func() {
 			if p := svc.historyPartition(); p != nil && next < p.End {
 				v = svc.store.View(p, next, historyStep)
 			}
@@ -123,15 +123,15 @@ func (svc *Telemetry) historySince(job engine.TaskKind, from int64) (off queend.
 
 // historyPartition returns nil before the first save.
 func (svc *Telemetry) historyPartition() *state.Partition {
-	return svc.State.PartitionNamed(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition)
+	return svc.state.PartitionNamed(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition)
 }
 
 // MaintainHistory saves the traffic history, and checks whether a history that
 // could not be read is readable again.
 func (svc *Telemetry) MaintainHistory() {
 	svc.SaveHistory(false)
-	if svc.Tasks.Failing(engine.TaskHistory) {
-		from := svc.Config.Now() + svc.ClockLead() - traffic.MinutesKept*state.Minute
-		svc.Report(engine.TaskHistory, svc.readHistory(engine.TaskHistory, from, func([]traffic.QueuePoint) {}))
+	if svc.engine.Tasks.Failing(engine.TaskHistory) {
+		from := svc.engine.Config.Now() + svc.engine.ClockLead() - traffic.MinutesKept*state.Minute
+		svc.engine.Report(engine.TaskHistory, svc.readHistory(engine.TaskHistory, from, func([]traffic.QueuePoint) {}))
 	}
 }

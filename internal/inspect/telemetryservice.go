@@ -27,7 +27,8 @@ import (
 
 // Telemetry serves the telemetry requests. Its only state is the trace name index, which is derived.
 type Telemetry struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	store    *store.Store
 	scanner  *store.Scanner
 	traffic  *traffic.Recorder
@@ -40,26 +41,28 @@ type Telemetry struct {
 }
 
 func NewTelemetry(e *engine.Engine, st *store.Store, sc *store.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, ad *admin.Service) *Telemetry {
-	return &Telemetry{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, producer: producer, admin: ad}
+	return &Telemetry{
+		engine: e, state: e.State, store: st, scanner: sc, traffic: tr, delivery: dl, producer: producer, admin: ad,
+	}
 }
 
 // ensureInternalQueue creates an internal queue or sets its retention to keep seconds (0:
 // forever).
 func (svc *Telemetry) ensureInternalQueue(tenant queend.ID, name string, keep int64) {
-	q := svc.State.Queue(tenant, name)
+	q := svc.state.Queue(tenant, name)
 	if q != nil && q.Options.MaxWaitTimeSeconds == keep {
 		return
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	var ev *state.QueueSet
 	if q != nil {
 		ev = q.Event()
 	} else {
-		ev = svc.AddQueue(rec, tenant, name)
+		ev = svc.engine.AddQueue(rec, tenant, name)
 		ev.Namespace, ev.Task, ev.Options = "", "", state.DefaultOptions()
 		ev.Options.DedupWindowSeconds = 0
 	}
 	ev.Options.MaxWaitTimeSeconds = keep
 	rec.Add(ev)
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }

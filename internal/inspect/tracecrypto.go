@@ -13,7 +13,7 @@ const encryptedEventType = "encrypted"
 
 // protectTrace encrypts the client's content in tr if its queue encrypts.
 func (svc *Telemetry) protectTrace(encrypts bool, tr *Trace) (encrypted bool, err error) {
-	if !encrypts || svc.Keys.AllowsPlaintext() {
+	if !encrypts || svc.engine.Keys.AllowsPlaintext() {
 		return false, nil
 	}
 	var e codec.Encoder
@@ -21,12 +21,12 @@ func (svc *Telemetry) protectTrace(encrypts bool, tr *Trace) (encrypted bool, er
 	for _, name := range tr.Names {
 		e.Text(name)
 	}
-	labels, err := svc.Keys.Encrypt(e.Buf)
+	labels, err := svc.engine.Keys.Encrypt(e.Buf)
 	if err != nil {
 		return false, err
 	}
 	tr.EventType, tr.Names = encryptedEventType, []string{string(labels)}
-	tr.Data, err = svc.Keys.Encrypt(tr.Data)
+	tr.Data, err = svc.engine.Keys.Encrypt(tr.Data)
 	return true, err
 }
 
@@ -37,10 +37,10 @@ func (svc *Telemetry) traceOf(m *segment.Message) (Trace, error) {
 	if err := DecodeTrace(&tr, m.Payload); err != nil || !m.Encrypted || len(tr.Names) != 1 {
 		return tr, err
 	}
-	plain, decrypted := svc.Keys.Decrypt([]byte(tr.Names[0]))
+	plain, decrypted := svc.engine.Keys.Decrypt([]byte(tr.Names[0]))
 	tr.Names = nil
 	if !decrypted {
-		svc.Keys.NoteUndecryptable("a trace")
+		svc.engine.Keys.NoteUndecryptable("a trace")
 		return tr, nil
 	}
 	d := codec.Decoder{Buf: plain}
@@ -48,6 +48,6 @@ func (svc *Telemetry) traceOf(m *segment.Message) (Trace, error) {
 	for len(d.Buf) > 0 && d.Err == nil {
 		tr.Names = append(tr.Names, d.Text())
 	}
-	tr.Data, _ = svc.Keys.Decrypt(tr.Data)
+	tr.Data, _ = svc.engine.Keys.Decrypt(tr.Data)
 	return tr, d.Err
 }

@@ -16,7 +16,7 @@ func FuzzEncryptedTrace(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	svc := &Telemetry{Engine: e}
+	svc := &Telemetry{engine: e, state: e.State}
 	f.Fuzz(func(t *testing.T, labels, data []byte) {
 		labels, labelsErr := e.Keys.Encrypt(labels)
 		encrypted, dataErr := e.Keys.Encrypt(data)

@@ -42,7 +42,7 @@ func (n *traceNames) recount() {
 func (svc *Telemetry) TraceIndexBytes() int64 { return svc.traceNames.bytes.Load() }
 
 func (svc *Telemetry) traceIndexTooLarge() bool {
-	return svc.TraceIndexBytes() > smallIndexBytes && svc.MemoryLevel() >= engine.MemoryFull
+	return svc.TraceIndexBytes() > smallIndexBytes && svc.engine.MemoryLevel() >= engine.MemoryFull
 }
 
 // ShedTraceIndex drops the index if the memory is full. A query that is building it gives up by itself.
@@ -103,7 +103,7 @@ func (svc *Telemetry) catalog(tenant queend.ID) (*traceCatalog, error) {
 		var p *state.Partition
 		var c *traceCatalog
 		var start queend.Offset
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			if p = svc.tracesPartition(tenant); p == nil {
 				return
 			}
@@ -137,7 +137,7 @@ func (svc *Telemetry) catalog(tenant queend.ID) (*traceCatalog, error) {
 			return nil, err
 		}
 		if len(msgs) == catalogStep {
-			engine.Notify(svc.MemorySignal)
+			engine.Notify(svc.engine.MemorySignal)
 		}
 	}
 }
@@ -190,7 +190,7 @@ type TracePage struct {
 func (svc *Telemetry) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
 	p, at, total, err := svc.tracesNamed(tenant, engine.ScopeOf(ctx), name, limit, offset)
 	if err == nil {
-		err = svc.AwaitAll(ctx)
+		err = svc.engine.AwaitAll(ctx)
 	}
 	if err != nil {
 		return 0, err
@@ -233,7 +233,7 @@ func (svc *Telemetry) TraceNames(ctx context.Context, tenant queend.ID, limit, o
 	if err != nil {
 		return TraceNamePage{}, err
 	}
-	return TraceNamePage{names, total}, svc.AwaitAll(ctx)
+	return TraceNamePage{names, total}, svc.engine.AwaitAll(ctx)
 }
 
 func (svc *Telemetry) namesInUse(tenant queend.ID, scope queend.Scope, limit, offset int) (names []TraceName, total int, err error) {

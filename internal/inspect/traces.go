@@ -109,7 +109,7 @@ func traceAddress(partitionID, txn string) []byte {
 // other text as it is. The caller holds the lock.
 func (svc *Telemetry) ownID(tenant queend.ID, partitionID string) string {
 	if id, err := queend.ParseID(partitionID); err == nil {
-		if p := svc.State.PartitionByUUID(id); p != nil && p.UUID != id && p.Queue.Tenant == tenant {
+		if p := svc.state.PartitionByUUID(id); p != nil && p.UUID != id && p.Queue.Tenant == tenant {
 			return p.UUID.String()
 		}
 	}
@@ -126,18 +126,18 @@ func (svc *Telemetry) RecordTrace(ctx context.Context, tenant queend.ID, in Trac
 		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: state.OrQueueMode(in.Group),
 		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
 	}
-	release, err := svc.Admit(ctx, int64(len(in.Data)+len(address)+64))
+	release, err := svc.engine.Admit(ctx, int64(len(in.Data)+len(address)+64))
 	if err != nil {
 		return queend.ID{}, err
 	}
 	defer release()
 	var encrypts bool
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		address = traceAddress(svc.ownID(tenant, in.PartitionID), in.TxnID)
 		q := svc.locate(tenant, &tr)
 		encrypts = q != nil && q.Options.EncryptionEnabled
-		svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
-		tr.ID = svc.MintID(svc.Now())
+		svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.engine.Config.TraceRetentionSeconds, 0))
+		tr.ID = svc.engine.MintID(svc.engine.Now())
 	})
 	encrypted, err := svc.protectTrace(encrypts, &tr)
 	if err != nil {
@@ -146,11 +146,13 @@ func (svc *Telemetry) RecordTrace(ctx context.Context, tenant queend.ID, in Trac
 	m := &segment.Message{ID: tr.ID, TxnID: address, Payload: encodeTrace(&tr), Encrypted: encrypted}
 	var lsn queend.LSN
 	var reason string
-	svc.Locked(func() { lsn, reason = svc.producer.PushInternal(tenant, state.TracesQueue, state.TracesPartition, m) })
+	svc.engine.Locked(func() {
+		lsn, reason = svc.producer.PushInternal(tenant, state.TracesQueue, state.TracesPartition, m)
+	})
 	if reason != "" {
 		return queend.ID{}, engine.Refuse(engine.CodeBadRequest, "trace: "+reason)
 	}
-	return tr.ID, svc.Await(ctx, lsn)
+	return tr.ID, svc.engine.Await(ctx, lsn)
 }
 
 // locate fills in a trace's queue, partition and worker. It returns nil for an unknown partition.
@@ -159,16 +161,16 @@ func (svc *Telemetry) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	if err != nil {
 		return nil
 	}
-	p := svc.State.PartitionByUUID(id)
+	p := svc.state.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant {
 		return nil
 	}
 	tr.Queue, tr.Partition = p.Queue.Name, p.Name
 	if g := p.Queue.Groups[tr.Group]; g != nil {
-		if cur := p.Cursors.Find(g.ID); cur.Leased(svc.Now()) {
+		if cur := p.Cursors.Find(g.ID); cur.Leased(svc.engine.Now()) {
 			tr.Worker = cur.Inflight.Lease.String()
 		} else if at, is := state.SplitHandle(id); is && cur.Jobs() != nil {
-			if job := cur.Job(at.Offset); job.Leased(svc.Now()) {
+			if job := cur.Job(at.Offset); job.Leased(svc.engine.Now()) {
 				tr.Worker = job.Lease.String()
 			}
 		}
@@ -178,36 +180,36 @@ func (svc *Telemetry) locate(tenant queend.ID, tr *Trace) *state.Queue {
 
 // InitTraces applies the configured trace retention, which may have changed since the last run.
 func (svc *Telemetry) InitTraces() {
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		var queues []*state.Queue
-		for _, q := range svc.State.Queues {
+		for _, q := range svc.state.Queues {
 			if q.Name == state.TracesQueue {
 				queues = append(queues, q)
 			}
 		}
 		slices.SortFunc(queues, state.CompareQueues)
 		for _, q := range queues {
-			svc.ensureInternalQueue(q.Tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
+			svc.ensureInternalQueue(q.Tenant, state.TracesQueue, max(svc.engine.Config.TraceRetentionSeconds, 0))
 		}
 	})
 }
 
 // tracesPartition returns nil before the tenant's first trace.
 func (svc *Telemetry) tracesPartition(tenant queend.ID) *state.Partition {
-	return svc.State.PartitionNamed(tenant, state.TracesQueue, state.TracesPartition)
+	return svc.state.PartitionNamed(tenant, state.TracesQueue, state.TracesPartition)
 }
 
 // ScanTraces visits a page of a message's traces, oldest first, until visit fails.
 func (svc *Telemetry) ScanTraces(ctx context.Context, tenant queend.ID, partitionID, txn string, page store.Page, visit func(*Trace) error) error {
 	var p *state.Partition
 	var end queend.Offset
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		partitionID = svc.ownID(tenant, partitionID)
 		if p = svc.tracesPartition(tenant); p != nil {
 			end = p.End
 		}
 	})
-	if err := svc.AwaitAll(ctx); err != nil || p == nil {
+	if err := svc.engine.AwaitAll(ctx); err != nil || p == nil {
 		return err
 	}
 	s := traceSearch{partition: p, address: traceAddress(partitionID, txn), end: end}

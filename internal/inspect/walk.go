@@ -39,7 +39,7 @@ func (svc *Service) walk(
 			return true
 		}
 		if now == 0 {
-			now = svc.Now()
+			now = svc.engine.Now()
 		}
 		if svc.judge(&s, nil, g, p, now, now) || len(unsure) == maxUnsure {
 			visit(&s, now)
@@ -73,12 +73,12 @@ func (svc *Service) examine(
 	var s standing
 	var began int64
 	damaged := false
-	return svc.PlanFor(job, func() bool {
-		p := svc.State.Partitions.Peek(id)
+	return svc.engine.PlanFor(job, func() bool {
+		p := svc.state.Partitions.Peek(id)
 		if p == nil {
 			return true
 		}
-		now := svc.Now()
+		now := svc.engine.Now()
 		began = cmp.Or(began, now)
 		ready := svc.judge(&s, lookup, g, p, now, began) && svc.readOldest(&s, lookup)
 		if ready && heads != nil {
@@ -114,7 +114,7 @@ type pacer struct {
 // step counts n more items as examined. The state may have changed when it returns.
 func (p *pacer) step(n int) {
 	if p.spent += n; p.spent >= store.ScanStep {
-		p.svc.Unlocked(runtime.Gosched)
-		p.spent, p.now = 0, p.svc.Now()
+		p.svc.engine.Unlocked(runtime.Gosched)
+		p.spent, p.now = 0, p.svc.engine.Now()
 	}
 }

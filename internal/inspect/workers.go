@@ -46,7 +46,7 @@ func (svc *Service) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, n
 		address, _ := netip.ParseAddr(b.Strings[3]) //nolint:errcheck // the text of the zero address does not parse, and gives it
 		list.page.after = &Worker{Queue: b.Strings[0], Group: b.Strings[1], Caller: delivery.Caller{Worker: b.Strings[2], Address: address}}
 	}
-	svc.Locked(func() { list.addPolls(&pacer{svc: svc, now: svc.Now()}) })
+	svc.engine.Locked(func() { list.addPolls(&pacer{svc: svc, now: svc.engine.Now()}) })
 	svc.eachLease(&q, func(g *state.Group, lease *Lease) {
 		if row := list.row(g, lease.Holder); row != nil {
 			if lease.Jobs {
@@ -61,7 +61,7 @@ func (svc *Service) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, n
 		last := list.page.last
 		nextAfter = bookmark{"workers", 0, []string{last.Queue, last.Group, last.Worker, last.Address.String()}}.String()
 	}
-	return list.page.rows(), nextAfter, svc.AwaitAll(ctx)
+	return list.page.rows(), nextAfter, svc.engine.AwaitAll(ctx)
 }
 
 // workerList adds up the rows of Workers.
@@ -111,7 +111,7 @@ func (l *workerList) add(w *delivery.Worker, polls int, pace *pacer) {
 		pace.step(1)
 	}
 	if w.Label == nil {
-		addTo(pace.svc.State.Groups[w.Group])
+		addTo(pace.svc.state.Groups[w.Group])
 		return
 	}
 	label := delivery.OfLabel(w.Label)

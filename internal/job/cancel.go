@@ -49,7 +49,7 @@ func (r *reader) afterChange(ref *Ref) ([]Job, error) {
 	for i := range all {
 		err = cmp.Or(err, page.add(r, &all[i]))
 	}
-	return page.jobs, cmp.Or(r.svc.AwaitAll(r.ctx), err)
+	return page.jobs, cmp.Or(r.svc.engine.AwaitAll(r.ctx), err)
 }
 
 // findForAll returns the verdicts of those groups of the scope that know a job.
@@ -83,14 +83,14 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 		r.svc.producer.EnsurePartition(r.scope.Tenant, &produce.PushItem{Queue: r.scope.Queue, Partition: wanted.Home})
 		return true, nil
 	}
-	rec := r.svc.Begin()
+	rec := r.svc.engine.Begin()
 	r.cancelMessages(rec, all)
 	r.cancelTimers(rec, all, timers)
 	isRunning := slices.ContainsFunc(all, func(v verdict) bool { return v.State == Running }) // then its ack counts
 	if !rec.Empty() && !isRunning {
 		traffic.CountOutcome(r.queue, traffic.Cancelled, 1)
 	}
-	r.svc.CommitWithTime(rec)
+	r.svc.engine.CommitWithTime(rec)
 	return r.scope.Group == "" && len(timers) == timer.MaxPerJob, nil
 }
 
@@ -110,7 +110,7 @@ func (r *reader) checkCancel(all []verdict, timers []timer.Job) error {
 				all[i].Group)
 		}
 	}
-	return r.svc.CheckReserve(r.scope.Queue)
+	return r.svc.engine.CheckReserve(r.scope.Queue)
 }
 
 // checkOnce refuses to change one firing of a recurring timer.
@@ -185,7 +185,7 @@ func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, 
 	default:
 		return
 	}
-	outcome.For(r.svc.Engine, rec, g).Add(outcome.CancelledBy(annotation, p, new(pos.Standing(p, off))))
+	outcome.For(r.svc.engine, rec, g).Add(outcome.CancelledBy(annotation, p, new(pos.Standing(p, off))))
 }
 
 // cancelTimers removes the timers of a job. For one group it leaves an annotation, which their firing moves to the
@@ -207,6 +207,6 @@ func (r *reader) cancelTimers(rec *state.Record, all []verdict, timers []timer.J
 	onlyScheduled := !slices.ContainsFunc(all, func(v verdict) bool { return v.timer == nil })
 	if r.scope.Group == "" && onlyScheduled {
 		job := outcome.Job{Home: all[0].Partition, ID: all[0].ID, At: outcome.Nowhere}
-		outcome.For(r.svc.Engine, rec, outcome.AllGroups(r.queue)).Add(outcome.Entry{Kind: outcome.Cancelled, Job: job})
+		outcome.For(r.svc.engine, rec, outcome.AllGroups(r.queue)).Add(outcome.Entry{Kind: outcome.Cancelled, Job: job})
 	}
 }

@@ -81,7 +81,7 @@ func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
 		if !exact {
 			return false
 		}
-		now := r.svc.Now()
+		now := r.svc.engine.Now()
 		running := pos.Leased(g, p, now)
 		tried := max(pos.Tried(g, p), running)
 		counts[Running] += running

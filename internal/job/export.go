@@ -75,9 +75,9 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 
 // reveal makes a record fit for a client, and returns its size. The caller does not hold the lock.
 func (r *reader) reveal(x *Record) int {
-	plain, _ := r.svc.Keys.Decrypt(x.Value)
+	plain, _ := r.svc.engine.Keys.Decrypt(x.Value)
 	x.Value, x.ID = bytes.Clone(plain), bytes.Clone(x.ID)
-	x.Error, x.Time = r.svc.Keys.DecryptText(x.Error), r.State.Clock.Wall(x.Time)
+	x.Error, x.Time = r.svc.engine.Keys.DecryptText(x.Error), r.State.Clock.Wall(x.Time)
 	return len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + len(x.Error)
 }
 

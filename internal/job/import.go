@@ -24,7 +24,7 @@ func (svc *Service) Import(ctx context.Context, scope Scope, records []Record) (
 		}
 		size += len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + produce.MessageOverhead
 	}
-	release, err := svc.Admit(ctx, int64(size))
+	release, err := svc.engine.Admit(ctx, int64(size))
 	if err != nil {
 		return 0, err
 	}
@@ -40,7 +40,7 @@ func (svc *Service) Import(ctx context.Context, scope Scope, records []Record) (
 		}
 		r.release()
 	}
-	return stored, cmp.Or(err, svc.AwaitAll(ctx))
+	return stored, cmp.Or(err, svc.engine.AwaitAll(ctx))
 }
 
 // kind returns 0 for timerCancelled and for an unknown name.
@@ -87,13 +87,13 @@ func (r *reader) importOne(x Record, encrypts bool) (isNew bool, err error) {
 		return false, conflict("%s", refusal)
 	}
 	if encrypts {
-		x.Error = r.svc.Keys.EncryptText(x.Error)
+		x.Error = r.svc.engine.Keys.EncryptText(x.Error)
 	}
 	err = r.plan(func() error {
 		if r.queue == nil {
 			return engine.NoSuchQueue(r.scope.Queue)
 		}
-		rec := r.svc.Begin()
+		rec := r.svc.engine.Begin()
 		if x.Kind == timerCancelled {
 			r.importTimerCancel(rec, &x)
 		} else {
@@ -101,7 +101,7 @@ func (r *reader) importOne(x Record, encrypts bool) (isNew bool, err error) {
 		}
 		if r.Ready {
 			isNew = !rec.Empty()
-			r.svc.Commit(rec)
+			r.svc.engine.Commit(rec)
 		}
 		return nil
 	})
@@ -140,7 +140,7 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 			return
 		}
 	}
-	outcome.For(r.svc.Engine, rec, owner).Add(entry)
+	outcome.For(r.svc.engine, rec, owner).Add(entry)
 }
 
 // jobAt returns the job of a place. It has an address only if the message there has its id.

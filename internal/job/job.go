@@ -32,7 +32,8 @@ import (
 
 // Service serves the requests about jobs. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	scanner     *store.Scanner
 	delivery    *delivery.Dispatcher
@@ -50,7 +51,7 @@ func New(
 	producer *produce.Service, deadLetters *deadletter.Service, timers *timer.Service,
 ) *Service {
 	return &Service{
-		Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters, timers: timers,
+		engine: e, state: e.State, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters, timers: timers,
 		Watches: newWatches(),
 	}
 }

@@ -204,7 +204,7 @@ func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
 	v.DeadLetter, v.letterGroup, v.Attempts, v.Failures = letter.ID, letter.Group, d.Attempts, d.RetryCount
 	v.Error, v.LastError, v.CreatedAt = d.Error, d.LastError, d.EnqueuedAt
 	isAllThatIsLeft := v.ending.StoredAt == 0 && len(d.Error) <= maxErrorBytes
-	if isAllThatIsLeft && r.svc.Keys.DecryptText(d.Error) == deadletter.Expired && r.mayHaveExpired(v, letter) {
+	if isAllThatIsLeft && r.svc.engine.Keys.DecryptText(d.Error) == deadletter.Expired && r.mayHaveExpired(v, letter) {
 		v.State = Expired
 	}
 	if r.payloads {

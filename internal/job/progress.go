@@ -39,7 +39,7 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 		cancelled, err = r.setProgress(&report, lease)
 		return err
 	})
-	return cancelled, cmp.Or(svc.AwaitAll(ctx), err)
+	return cancelled, cmp.Or(svc.engine.AwaitAll(ctx), err)
 }
 
 // heldJob is a message under a lease.
@@ -58,7 +58,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 	case !r.Ready:
 		return false, nil
 	case len(held) == 0:
-		r.svc.CommitWithTime(r.svc.Begin()) // the lease may have expired
+		r.svc.engine.CommitWithTime(r.svc.engine.Begin()) // the lease may have expired
 		return false, conflict("invalid or expired lease: it does not hold the job %.200q", report.ID)
 	case len(held) > 1:
 		return false, badRequest("the lease holds %.200q in several partitions, so partition must name one", report.ID)
@@ -68,7 +68,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		Kind: state.Progress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
 	}}
 	if _, exists := r.State.JobAnnotation(annotation.AnnotationKey); !exists {
-		if err := r.svc.CheckReserve(r.scope.Queue); err != nil {
+		if err := r.svc.engine.CheckReserve(r.scope.Queue); err != nil {
 			return false, err
 		}
 	}
@@ -76,10 +76,10 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 	if refusal != "" {
 		return false, conflict("%s", refusal)
 	}
-	rec := r.svc.Begin()
+	rec := r.svc.engine.Begin()
 	annotation.Time, annotation.Value = rec.Timestamp, string(stored)
 	rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
-	r.svc.Commit(rec)
+	r.svc.engine.Commit(rec)
 	return r.State.IsCancelled(p, g, off), nil
 }
 

@@ -46,7 +46,7 @@ type filterQuestion struct {
 // newReader returns a reader that the caller must release.
 func (svc *Service) newReader(ctx context.Context, scope Scope) *reader {
 	r := &reader{svc: svc, ctx: ctx, scope: scope}
-	r.State, r.Lookup = svc.State, svc.store.NewLookupUntil(ctx).For(engine.TaskOf(ctx))
+	r.State, r.Lookup = svc.state, svc.store.NewLookupUntil(ctx).For(engine.TaskOf(ctx))
 	r.Messages = svc.store.NewLoader(r.Lookup.Patience)
 	return r
 }
@@ -62,8 +62,8 @@ func (r *reader) release() {
 // that changes the state must check Ready first.
 func (r *reader) plan(step func() error) error {
 	var refused error
-	err := r.svc.PlanFor(engine.TaskOf(r.ctx), func() bool {
-		r.Now, r.Ready = r.svc.Now(), true
+	err := r.svc.engine.PlanFor(engine.TaskOf(r.ctx), func() bool {
+		r.Now, r.Ready = r.svc.engine.Now(), true
 		r.queue = r.State.Queue(r.scope.Tenant, r.scope.Queue)
 		if r.queue != nil && r.queue.IsInternal() {
 			refused = engine.NoSuchQueue(r.scope.Queue)
@@ -89,7 +89,7 @@ func (r *reader) load() error {
 		if r.matches == nil {
 			r.matches = map[filterQuestion]bool{}
 		}
-		r.matches[question] = r.svc.Matches(question.filter, r.scope.Queue, question.partition, &m)
+		r.matches[question] = r.svc.engine.Matches(question.filter, r.scope.Queue, question.partition, &m)
 	}
 	r.unmatched = nil
 	return store.LoadBoth(r.Lookup, r.Messages)
@@ -178,7 +178,7 @@ const maxErrorBytes = 4 << 10
 
 // present makes the job of a verdict fit for a client. The caller does not hold the lock.
 func (r *reader) present(v *verdict) Job {
-	job, keys := v.Job, r.svc.Keys
+	job, keys := v.Job, r.svc.engine.Keys
 	job.Error = delivery.Shorten(keys.DecryptText(job.Error), maxErrorBytes)
 	job.LastError = keys.DecryptText(job.LastError)
 	for _, value := range [...]*[]byte{&job.Progress, &job.Result, &job.Payload} {
@@ -246,7 +246,7 @@ func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
 
 // confirm is AwaitAll for a request that has changed nothing.
 func (svc *Service) confirm(ctx context.Context) error {
-	err := svc.AwaitAll(ctx)
+	err := svc.engine.AwaitAll(ctx)
 	if errors.Is(err, engine.ErrRetired) {
 		return engine.ErrNotLeader
 	}
@@ -279,15 +279,15 @@ func (p *valuePage) add(r *reader, v *verdict) error {
 // checkKey refuses to show a result or progress that no key decrypts (R101). Format 6 has no mark, so in a
 // queue that does not encrypt an envelope without one counts as the worker's own. The caller does not hold the lock.
 func (r *reader) checkKey(stored []byte) error {
-	if !encryption.IsEnvelope(stored) || r.svc.Keys.CanDecrypt(stored) {
+	if !encryption.IsEnvelope(stored) || r.svc.engine.Keys.CanDecrypt(stored) {
 		return nil
 	}
 	var encrypts bool
-	r.svc.Locked(func() { encrypts = r.queue != nil && r.queue.Options.EncryptionEnabled })
+	r.svc.engine.Locked(func() { encrypts = r.queue != nil && r.queue.Options.EncryptionEnabled })
 	if !encrypts && !encryption.IsMarked(stored) {
 		return nil
 	}
-	return r.svc.KeyRefusal("the result or progress of a job")
+	return r.svc.engine.KeyRefusal("the result or progress of a job")
 }
 
 // OfMessage returns the job of a retained message for each group of a scope, without its values.
@@ -297,7 +297,7 @@ func (svc *Service) OfMessage(ctx context.Context, scope Scope, partition queend
 	var all []verdict
 	err := r.plan(func() error {
 		all = nil
-		p := svc.State.PartitionByUUID(partition)
+		p := svc.state.PartitionByUUID(partition)
 		if p == nil || p.Queue != r.queue || !retains(p, off) {
 			return nil
 		}

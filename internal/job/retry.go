@@ -31,7 +31,7 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 		err = r.revive(&v, producer)
 	}
 	if err != nil {
-		return Job{}, cmp.Or(svc.AwaitAll(ctx), err)
+		return Job{}, cmp.Or(svc.engine.AwaitAll(ctx), err)
 	}
 	r.scope.Group = v.Group
 	jobs, err := r.afterChange(&ref)
@@ -43,7 +43,7 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 
 // endDelay commits the end of the retry delay of a job, or of its ordered partition.
 func (r *reader) endDelay(v *verdict) {
-	p, off, rec := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset, r.svc.Begin()
+	p, off, rec := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset, r.svc.engine.Begin()
 	cur := p.Cursors.Find(v.group.ID)
 	if job := cur.Job(off); cur.Jobs() != nil && job.Until > r.Now {
 		job.Until = r.Now
@@ -52,7 +52,7 @@ func (r *reader) endDelay(v *verdict) {
 		edit.AddTo(rec)
 	}
 	state.EndDelay(rec, p, cur)
-	r.svc.Commit(rec)
+	r.svc.engine.Commit(rec)
 }
 
 // revive does the part of Retry that other services plan. Each checks again that its timer or dead letter exists.

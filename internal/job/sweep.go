@@ -36,33 +36,33 @@ func (svc *Service) Sweep() {
 	s.running.Lock()
 	defer s.running.Unlock()
 	var outcomeQueue []*state.Queue
-	svc.LockedFor(engine.TaskSweep, func() {
-		if !svc.Plans() || svc.State.Held() {
+	svc.engine.LockedFor(engine.TaskSweep, func() {
+		if !svc.engine.Plans() || svc.state.Held() {
 			return
 		}
 		for i, kind := range noteKinds {
 			s.next[i].Kind = kind
-			for svc.sweepAnnotations(&s.next[i]) && !svc.Stopping() {
-				svc.Unlocked(func() {})
+			for svc.sweepAnnotations(&s.next[i]) && !svc.engine.Stopping() {
+				svc.engine.Unlocked(func() {})
 			}
 		}
-		if svc.Now() >= s.linksAt {
-			s.linksAt, outcomeQueue = svc.Now()+linkPeriod, svc.outcomeQueues()
+		if svc.engine.Now() >= s.linksAt {
+			s.linksAt, outcomeQueue = svc.engine.Now()+linkPeriod, svc.outcomeQueues()
 		}
 	})
 	for _, hidden := range outcomeQueue {
-		if err := svc.trimLinks(hidden); err != nil && !svc.Stopping() {
-			svc.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
+		if err := svc.trimLinks(hidden); err != nil && !svc.engine.Stopping() {
+			svc.engine.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
 		}
 	}
 }
 
 // sweepAnnotations commits one step, moves next past it, and reports whether a further step is worthwhile.
 func (svc *Service) sweepAnnotations(next *state.AnnotationKey) (more bool) {
-	rec, examined, removed := svc.Begin(), 0, 0
+	rec, examined, removed := svc.engine.Begin(), 0, 0
 	from := *next
 	*next = state.AnnotationKey{Kind: from.Kind}
-	for annotation := range svc.State.AnnotationsFrom(from) {
+	for annotation := range svc.state.AnnotationsFrom(from) {
 		if examined == sweepStep {
 			*next, more = annotation.AnnotationKey, removed >= sweepStep/8
 			break
@@ -73,22 +73,22 @@ func (svc *Service) sweepAnnotations(next *state.AnnotationKey) (more bool) {
 			removed++
 		}
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return more
 }
 
 // needs reports whether an annotation must stay in memory.
 func (svc *Service) needs(annotation *state.JobAnnotation, now int64) bool {
-	q := svc.State.Queues[annotation.Queue]
+	q := svc.state.Queues[annotation.Queue]
 	if q == nil {
 		return false
 	}
 	if annotation.Kind == state.TimerCancellation {
-		_, pending := svc.State.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: annotation.Timer})
+		_, pending := svc.state.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: annotation.Timer})
 		mayFollow := annotation.ID.IsZero() && now < annotation.Time+state.Day // an import brings the annotation first
 		return pending || mayFollow
 	}
-	p := svc.State.Partitions.Peek(annotation.At.Partition)
+	p := svc.state.Partitions.Peek(annotation.At.Partition)
 	if p == nil {
 		return false
 	}
@@ -114,18 +114,18 @@ func (svc *Service) needs(annotation *state.JobAnnotation, now int64) bool {
 // retire adds the removal of an annotation. The last progress of a job moves to the disk.
 func (svc *Service) retire(rec *state.Record, annotation *state.JobAnnotation) {
 	rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
-	p := svc.State.Partitions.Peek(annotation.At.Partition)
+	p := svc.state.Partitions.Peek(annotation.At.Partition)
 	if annotation.Kind != state.Progress || p == nil || p.Queue.Groups[annotation.Group] == nil {
 		return
 	}
 	job := outcome.JobAt(p, annotation.At.Offset, []byte(annotation.TxnID))
 	entry := outcome.Entry{Kind: outcome.Progress, Job: job, Value: []byte(annotation.Value)}
-	outcome.For(svc.Engine, rec, p.Queue.Groups[annotation.Group]).Add(entry)
+	outcome.For(svc.engine, rec, p.Queue.Groups[annotation.Group]).Add(entry)
 }
 
 // outcomeQueues returns the hidden queues with outcomes, in a fixed order.
 func (svc *Service) outcomeQueues() (all []*state.Queue) {
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if q.OutcomeOwner() != 0 {
 			all = append(all, q)
 		}
@@ -138,19 +138,19 @@ func (svc *Service) outcomeQueues() (all []*state.Queue) {
 func (svc *Service) trimLinks(hidden *state.Queue) error {
 	var scope Scope
 	var outcomeQueue []*state.Partition
-	svc.LockedFor(engine.TaskSweep, func() {
-		owner := svc.State.Queues[hidden.OutcomeOwner()]
-		if owner == nil && svc.State.Queues[hidden.ID] != nil {
-			rec := svc.Begin()
+	svc.engine.LockedFor(engine.TaskSweep, func() {
+		owner := svc.state.Queues[hidden.OutcomeOwner()]
+		if owner == nil && svc.state.Queues[hidden.ID] != nil {
+			rec := svc.engine.Begin()
 			rec.Add(&state.QueueGone{ID: hidden.ID})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		} else if owner != nil {
 			scope = Scope{Tenant: owner.Tenant, Queue: owner.Name}
-			all := svc.State.Partitions.PeekAll(slices.Collect(hidden.Walk().Rest()))
+			all := svc.state.Partitions.PeekAll(slices.Collect(hidden.Walk().Rest()))
 			outcomeQueue = slices.DeleteFunc(all, func(p *state.Partition) bool { return !p.HoldsLinks() || p.Empty() })
 		}
 	})
-	r := svc.newReader(engine.WithTask(svc.Background, engine.TaskSweep), scope)
+	r := svc.newReader(engine.WithTask(svc.engine.Background, engine.TaskSweep), scope)
 	pacer := svc.store.NewPacer(engine.TaskSweep, store.Share, nil)
 	for _, outcomePartition := range outcomeQueue {
 		for more := true; more; {
@@ -198,10 +198,10 @@ func (r *reader) trimSome(id queend.PartitionID) (more bool) {
 		}
 	}
 	if r.Ready {
-		rec := r.svc.Begin()
-		outcome.For(r.svc.Engine, rec, owner).Add(needed...)
+		rec := r.svc.engine.Begin()
+		outcome.For(r.svc.engine, rec, owner).Add(needed...)
 		rec.Add(&state.LogStart{Partition: id, Start: end})
-		r.svc.Commit(rec)
+		r.svc.engine.Commit(rec)
 	}
 	return end < old
 }

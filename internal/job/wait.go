@@ -157,12 +157,12 @@ func (all *watches) TimerChanged(key state.Key) {
 func (r *reader) await(refs []Ref, waitMS int64) error {
 	svc := r.svc
 	var waiter *delivery.Waiter
-	svc.Locked(func() { waiter = svc.delivery.NewWaiter(svc.Now() + waitMS*state.Millisecond) })
+	svc.engine.Locked(func() { waiter = svc.delivery.NewWaiter(svc.engine.Now() + waitMS*state.Millisecond) })
 	open := make([]*watch, len(refs))
 	for i := range refs {
 		open[i] = &watch{waiter: waiter, ref: &refs[i]}
 	}
-	defer svc.Locked(func() {
+	defer svc.engine.Locked(func() {
 		for _, w := range open {
 			svc.Watches.remove(w)
 		}
@@ -175,7 +175,7 @@ func (r *reader) await(refs []Ref, waitMS int64) error {
 			}
 		}
 		var over bool
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			open = slices.DeleteFunc(slices.Clone(open), func(w *watch) bool { return w.ref == nil })
 			over = len(open) == 0 || waiter.Expired || svc.delivery.Closing
 			if !over {
@@ -217,7 +217,7 @@ func (r *reader) renew(w *watch) error {
 // takeStale returns the watches that were woken or are due, and sets the timers of their waiter. alarm is the earliest
 // that it has set before.
 func (svc *Service) takeStale(open []*watch, alarm int64) (stale []*watch, nextAlarm int64) {
-	now, next := svc.Now(), state.Never
+	now, next := svc.engine.Now(), state.Never
 	for _, w := range open {
 		if w.due <= now {
 			svc.Watches.remove(w)

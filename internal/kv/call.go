@@ -55,7 +55,7 @@ func (svc *Service) NewCall(tenant queend.ID, ops []Op, inTransaction bool) (*Ca
 	if inTransaction && rate == engine.RateWrite {
 		rate = engine.RateTxnWrite
 	}
-	return c, svc.Allow(tenant, rate)
+	return c, svc.engine.Allow(tenant, rate)
 }
 
 // InOperation adds the place of an operation to the detail of a rejection.
@@ -69,9 +69,10 @@ func InOperation(index int, err error) error {
 // Limits returns how many operations a call may have, and how many keys they may name.
 func (svc *Service) Limits(inTransaction bool) (ops, keys int) {
 	if inTransaction {
-		return min(svc.Config.KVMaxOps, maxOpsInTransaction), min(svc.Config.KVMaxKeys, maxKeysInTransaction)
+		return min(svc.engine.Config.KVMaxOps, maxOpsInTransaction), min(svc.engine.Config.KVMaxKeys,
+			maxKeysInTransaction)
 	}
-	return svc.Config.KVMaxOps, svc.Config.KVMaxKeys
+	return svc.engine.Config.KVMaxOps, svc.engine.Config.KVMaxKeys
 }
 
 // check validates the operations, and makes the steps.
@@ -83,7 +84,7 @@ func (c *Call) check(ops []Op, inTransaction bool) error {
 	c.steps = make([]step, len(ops))
 	keys := 0
 	for i := range ops {
-		named, err := ops[i].check(c.svc.Config.KVMaxValueBytes, inTransaction)
+		named, err := ops[i].check(c.svc.engine.Config.KVMaxValueBytes, inTransaction)
 		if err != nil {
 			return InOperation(i, err)
 		}
@@ -184,8 +185,8 @@ func (c *Call) run() (lsn queend.LSN, err error) {
 			return 0, err
 		}
 	}
-	c.svc.Locked(func() {
-		w := c.svc.NewWriter(c.svc.Begin())
+	c.svc.engine.Locked(func() {
+		w := c.svc.NewWriter(c.svc.engine.Begin())
 		if err = c.plan(w); err == errLost {
 			w.Discard()
 		} else if err != nil {
@@ -231,7 +232,7 @@ func (c *Call) scan(rows *snapshot, hasWritten bool) error {
 // for a refusal.
 func (c *Call) tryScans() error {
 	var before snapshot
-	c.svc.Locked(func() { before = c.svc.snapshot(c.svc.Now()) })
+	c.svc.engine.Locked(func() { before = c.svc.snapshot(c.svc.engine.Now()) })
 	c.out, c.budget = Outcome{Results: make([]Result, len(c.steps))}, readBudget
 	return c.scan(&before, false)
 }
@@ -266,8 +267,8 @@ const heldValue = "a value of the key-value store"
 // checkKeys refuses to show rows that no key decrypts, because a client would take an envelope for the value (R101).
 func (svc *Service) checkKeys(rows ...state.Row) error {
 	for i := range rows {
-		if rows[i].Encrypted && !svc.Keys.CanDecrypt([]byte(rows[i].Value)) {
-			return svc.KeyRefusal(heldValue)
+		if rows[i].Encrypted && !svc.engine.Keys.CanDecrypt([]byte(rows[i].Value)) {
+			return svc.engine.KeyRefusal(heldValue)
 		}
 	}
 	return nil

@@ -12,14 +12,15 @@ import (
 
 // Service is the key-value store. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine *engine.Engine
+	state  *state.State
 
 	sweepFrom state.Key // where Sweep continues; the state lock guards it
 
 	reads, writes, lost, expired atomic.Uint64 // see Stats
 }
 
-func New(e *engine.Engine) *Service { return &Service{Engine: e} }
+func New(e *engine.Engine) *Service { return &Service{engine: e, state: e.State} }
 
 // Outcome is the result of a call.
 type Outcome struct {
@@ -36,7 +37,7 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) (Outcom
 		return Outcome{}, err
 	}
 	if c.Bytes > 0 {
-		release, err := svc.Admit(ctx, c.Bytes)
+		release, err := svc.engine.Admit(ctx, c.Bytes)
 		if err != nil {
 			return Outcome{}, err
 		}
@@ -46,7 +47,7 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) (Outcom
 	if err != nil {
 		return Outcome{}, err
 	}
-	return c.Finish(), svc.Await(ctx, lsn)
+	return c.Finish(), svc.engine.Await(ctx, lsn)
 }
 
 // Batch sums up the calls of one commit batch (see broker.CommitBatch).
@@ -59,7 +60,8 @@ type Batch struct {
 // the write budget is used up, it returns ErrMustWait and changes nothing. The caller makes the batch
 // durable.
 func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcome, error) {
-	limited := svc.Config.KVReadRate.PerSecond+svc.Config.KVWriteRate.PerSecond > 0 // a retry would count twice
+	// A retry would count twice.
+	limited := svc.engine.Config.KVReadRate.PerSecond+svc.engine.Config.KVWriteRate.PerSecond > 0
 	if len(ops) != 1 || ops[0].Kind.readsMany() || limited {
 		return Outcome{}, engine.ErrMustWait
 	}
@@ -67,7 +69,7 @@ func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcom
 	if err != nil {
 		return Outcome{}, err
 	}
-	if c.Bytes > 0 && (svc.DiskRefusal() != nil || !svc.Admission.Fits(batch.bytes+c.Bytes)) {
+	if c.Bytes > 0 && (svc.engine.DiskRefusal() != nil || !svc.engine.Admission.Fits(batch.bytes+c.Bytes)) {
 		return Outcome{}, engine.ErrMustWait
 	}
 	if _, err := c.run(); err != nil {
@@ -80,7 +82,7 @@ func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcom
 
 // CheckEnabled refuses a call while an operator has switched the store off. The caller holds the lock.
 func (svc *Service) CheckEnabled() error {
-	if svc.State.Switches.NoKV {
+	if svc.state.Switches.NoKV {
 		return engine.Reject(engine.CodeKVDisabled, string(engine.CodeKVDisabled), "an operator has switched the key-value store off")
 	}
 	return nil
@@ -97,24 +99,24 @@ type Stats struct {
 
 func (svc *Service) Stats() Stats {
 	s := Stats{
-		MaxBytes: svc.Config.KVMaxBytes,
+		MaxBytes: svc.engine.Config.KVMaxBytes,
 		Reads:    svc.reads.Load(), Writes: svc.writes.Load(), Lost: svc.lost.Load(), Expired: svc.expired.Load(),
 	}
-	svc.Locked(func() { s.Rows, s.Bytes = svc.State.Rows.Len(), svc.State.Rows.Bytes })
+	svc.engine.Locked(func() { s.Rows, s.Bytes = svc.state.Rows.Len(), svc.state.Rows.Bytes })
 	return s
 }
 
 // SetSwitches lets change edit the operator's switches, and returns them once they are durable.
 func (svc *Service) SetSwitches(ctx context.Context, change func(*state.Switches)) (switches state.Switches, err error) {
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec := svc.Begin()
-		switches = svc.State.Switches
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
+		switches = svc.state.Switches
 		change(&switches)
-		if switches != svc.State.Switches {
+		if switches != svc.state.Switches {
 			rec.Add(&state.SwitchesSet{Switches: switches})
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return switches, cmp.Or(err, svc.Await(ctx, lsn))
+	return switches, cmp.Or(err, svc.engine.Await(ctx, lsn))
 }

@@ -45,7 +45,7 @@ type snapshot struct {
 
 // snapshot is called under the lock.
 func (svc *Service) snapshot(now int64) snapshot {
-	return snapshot{svc: svc, rows: svc.State.Rows.Frozen(), now: now, lsn: svc.Log.Last()}
+	return snapshot{svc: svc, rows: svc.state.Rows.Frozen(), now: now, lsn: svc.engine.Log.Last()}
 }
 
 // page subtracts the bytes of its values from budget. It takes one row even without a budget, because a
@@ -76,8 +76,8 @@ func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
 
 // lsnOfAnswer returns the LSN that must be durable before the pages are sent.
 func (s *snapshot) lsnOfAnswer() queend.LSN {
-	if s.sawExpired && s.svc.Replica != nil {
-		s.svc.Locked(func() { s.lsn = s.svc.CommitWithTime(s.svc.Begin()) })
+	if s.sawExpired && s.svc.engine.Replica != nil {
+		s.svc.engine.Locked(func() { s.lsn = s.svc.engine.CommitWithTime(s.svc.engine.Begin()) })
 	}
 	return s.lsn
 }
@@ -91,7 +91,7 @@ func (svc *Service) List(ctx context.Context, tenant queend.ID, q Listing) (p Pa
 		return p, 0, err
 	}
 	var s snapshot
-	svc.Locked(func() { s = svc.snapshot(svc.Now()) })
+	svc.engine.Locked(func() { s = svc.snapshot(svc.engine.Now()) })
 	budget := readBudget
 	p = s.page(tenant, q, &budget)
 	if err := svc.checkKeys(p.Rows...); err != nil {
@@ -100,7 +100,7 @@ func (svc *Service) List(ctx context.Context, tenant queend.ID, q Listing) (p Pa
 	for i := range p.Rows {
 		svc.unseal(&p.Rows[i])
 	}
-	return p, s.now, svc.Await(ctx, s.lsnOfAnswer())
+	return p, s.now, svc.engine.Await(ctx, s.lsnOfAnswer())
 }
 
 // Namespace is the name of a namespace and the number of its rows, with expired ones that are not
@@ -114,12 +114,12 @@ type Namespace struct {
 // takes no memory however long it is.
 func (svc *Service) Namespaces(ctx context.Context, tenant queend.ID) (iter.Seq[Namespace], error) {
 	var s snapshot
-	svc.Locked(func() { s = svc.snapshot(svc.Now()) })
+	svc.engine.Locked(func() { s = svc.snapshot(svc.engine.Now()) })
 	return func(yield func(Namespace) bool) {
 		for name := range s.rows.Spaces(tenant) {
 			if !yield(Namespace{name, s.rows.Count(state.Key{Tenant: tenant, Space: name})}) {
 				return
 			}
 		}
-	}, svc.Await(ctx, s.lsn)
+	}, svc.engine.Await(ctx, s.lsn)
 }

@@ -22,13 +22,16 @@ func LockKey(name string, slot int64) string { return name + "#" + strconv.Forma
 
 // Locks grants permits. It is safe for concurrent use.
 type Locks struct {
-	*engine.Engine
-	rows *Service
+	engine *engine.Engine
+	state  *state.State
+	rows   *Service
 
 	acquired, refused, lost atomic.Uint64 // see Stats
 }
 
-func NewLocks(e *engine.Engine, rows *Service) *Locks { return &Locks{Engine: e, rows: rows} }
+func NewLocks(e *engine.Engine, rows *Service) *Locks {
+	return &Locks{engine: e, state: e.State, rows: rows}
+}
 
 // Run carries out operations in one record, and returns their results once it is durable.
 func (svc *Locks) Run(ctx context.Context, tenant queend.ID, ops []LockOp) ([]LockResult, error) {
@@ -39,16 +42,16 @@ func (svc *Locks) Run(ctx context.Context, tenant queend.ID, ops []LockOp) ([]Lo
 	defer release()
 	var results []LockResult
 	var lsn queend.LSN
-	svc.Locked(func() { results, lsn, err = svc.commit(tenant, ops) })
+	svc.engine.Locked(func() { results, lsn, err = svc.commit(tenant, ops) })
 	if err != nil {
 		return nil, err
 	}
-	if err := svc.Await(ctx, lsn); err != nil {
+	if err := svc.engine.Await(ctx, lsn); err != nil {
 		return nil, err
 	}
 	for i := range results {
 		svc.count(ops[i].Kind, &results[i])
-		if svc.Outlasted(results[i].expires) {
+		if svc.engine.Outlasted(results[i].expires) {
 			return nil, engine.ErrLeaseOutlasted
 		}
 	}
@@ -73,17 +76,17 @@ func (svc *Locks) admit(ctx context.Context, tenant queend.ID, ops []LockOp) (re
 			size += permitBytes
 		}
 	}
-	if err := svc.Allow(tenant, rate); err != nil || size == 0 {
+	if err := svc.engine.Allow(tenant, rate); err != nil || size == 0 {
 		return func() {}, err
 	}
-	return svc.Admit(ctx, size)
+	return svc.engine.Admit(ctx, size)
 }
 
 func (svc *Locks) commit(tenant queend.ID, ops []LockOp) (results []LockResult, lsn queend.LSN, err error) {
 	if err := svc.rows.CheckEnabled(); err != nil {
 		return nil, 0, err
 	}
-	p := plan{rows: svc.rows, Writer: svc.rows.NewWriter(svc.Begin()), tenant: tenant}
+	p := plan{rows: svc.rows, Writer: svc.rows.NewWriter(svc.engine.Begin()), tenant: tenant}
 	results = make([]LockResult, len(ops))
 	for i := range ops {
 		if results[i], err = p.decide(&ops[i]); err != nil {
@@ -125,15 +128,15 @@ const moveStep = 512
 // late but never early (CL15).
 func (svc *Locks) MovePermits(since, by int64) {
 	for from, more := (state.Key{Space: LockNamespace}), true; more; {
-		svc.LockedFor(engine.TaskReplica, func() { from, more = svc.moveSome(from, since, by) })
+		svc.engine.LockedFor(engine.TaskReplica, func() { from, more = svc.moveSome(from, since, by) })
 	}
 }
 
 // moveSome moves permits, beginning at a key, and returns where to continue.
 func (svc *Locks) moveSome(from state.Key, since, by int64) (next state.Key, more bool) {
-	rec, seen := svc.Begin(), 0
-	defer svc.Commit(rec)
-	for row := range svc.State.Rows.From(from) {
+	rec, seen := svc.engine.Begin(), 0
+	defer svc.engine.Commit(rec)
+	for row := range svc.state.Rows.From(from) {
 		switch {
 		case row.Space < LockNamespace:
 			return state.Key{Tenant: row.Tenant, Space: LockNamespace}, true

@@ -37,7 +37,7 @@ func (p *plan) permit(op *LockOp, slot int64) *permit {
 	if !live {
 		return nil
 	}
-	held := &permit{row: row, LockHolder: LockHolder{Slot: slot, Token: row.Version, Since: p.rows.State.Clock.Wall(row.Updated), Renewed: row.Updated, Expires: row.Expires}}
+	held := &permit{row: row, LockHolder: LockHolder{Slot: slot, Token: row.Version, Since: p.rows.state.Clock.Wall(row.Updated), Renewed: row.Updated, Expires: row.Expires}}
 	if len(row.Value) > maxPermitBytes {
 		return held
 	}

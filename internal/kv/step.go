@@ -98,7 +98,7 @@ func (c *Call) incr(w *Writer, s *step, key state.Key, row state.Row) (Result, e
 	if row.Version != 0 {
 		var readable bool
 		if current, readable = c.svc.Plain(&row); !readable {
-			return Result{}, c.svc.KeyRefusal(heldValue)
+			return Result{}, c.svc.engine.KeyRefusal(heldValue)
 		}
 		expires = row.Expires
 	}

@@ -16,10 +16,10 @@ const (
 // further than the last row. An index by expiry would be exact, but would slow down every write and
 // take memory, and no result depends on when a row is removed (K2).
 func (svc *Service) Sweep() {
-	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); {
+	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Stopping(); {
 		var removed int
-		svc.LockedFor(engine.TaskSweep, func() {
-			if more = svc.Plans() && svc.State.ExpiringRows > 0; more {
+		svc.engine.LockedFor(engine.TaskSweep, func() {
+			if more = svc.engine.Plans() && svc.state.ExpiringRows > 0; more {
 				removed, more = svc.sweepStep()
 			}
 		})
@@ -31,9 +31,9 @@ func (svc *Service) Sweep() {
 }
 
 func (svc *Service) sweepStep() (removed int, more bool) {
-	rec, from, seen := svc.Begin(), svc.sweepFrom, 0
+	rec, from, seen := svc.engine.Begin(), svc.sweepFrom, 0
 	svc.sweepFrom = state.Key{}
-	for row := range svc.State.Rows.From(from) {
+	for row := range svc.state.Rows.From(from) {
 		if more = seen == sweepStep; more {
 			svc.sweepFrom = row.Key
 			break
@@ -44,6 +44,6 @@ func (svc *Service) sweepStep() (removed int, more bool) {
 			removed++
 		}
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return removed, more
 }

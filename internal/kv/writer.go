@@ -18,10 +18,10 @@ type Sealed struct {
 // Seal encrypts a value if the broker has a key. Callers do that before they take the lock, if they
 // know the value by then.
 func (svc *Service) Seal(value string) (Sealed, error) {
-	if !svc.Keys.HasKey {
+	if !svc.engine.Keys.HasKey {
 		return Sealed{Value: value}, nil
 	}
-	envelope, err := svc.Keys.Encrypt([]byte(value))
+	envelope, err := svc.engine.Keys.Encrypt([]byte(value))
 	if err != nil {
 		return Sealed{}, fmt.Errorf("encrypting a value: %w", err)
 	}
@@ -33,9 +33,9 @@ func (svc *Service) Plain(row *state.Row) (value string, ok bool) {
 	if !row.Encrypted {
 		return row.Value, true
 	}
-	plain, ok := svc.Keys.Decrypt([]byte(row.Value))
+	plain, ok := svc.engine.Keys.Decrypt([]byte(row.Value))
 	if !ok {
-		svc.Keys.NoteUndecryptable("the key-value store")
+		svc.engine.Keys.NoteUndecryptable("the key-value store")
 	}
 	return string(plain), ok
 }
@@ -93,7 +93,7 @@ func (w *Writer) Get(k state.Key) (row state.Row, found bool) {
 	row, changed := w.changed.get(k)
 	switch {
 	case !changed:
-		return w.svc.State.Rows.Get(k)
+		return w.svc.state.Rows.Get(k)
 	case row.Version == 0:
 		return state.Row{}, false
 	}
@@ -114,7 +114,7 @@ func (w *Writer) Live(k state.Key) (row state.Row, live bool) {
 // that does not expire. The key must not exceed state.MaxRowKey.
 func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 	row := state.Row{
-		Key: k, Version: w.svc.State.ReserveVersion(w.rec), Expires: expires, Updated: w.Now(),
+		Key: k, Version: w.svc.state.ReserveVersion(w.rec), Expires: expires, Updated: w.Now(),
 		Encrypted: value.Encrypted, Value: value.Value,
 	}
 	if old, found := w.Get(k); found {
@@ -152,7 +152,7 @@ func (w *Writer) Check() error {
 	if !w.changed.any {
 		return nil
 	}
-	if limit := w.svc.Config.KVMaxBytes; w.growth > 0 && w.svc.State.Rows.Bytes+w.growth > limit {
+	if limit := w.svc.engine.Config.KVMaxBytes; w.growth > 0 && w.svc.state.Rows.Bytes+w.growth > limit {
 		return engine.Reject(engine.CodeKVQuotaExceeded, "kv_store_full",
 			"the key-value store is full: delete keys, or raise QUEEN_KV_MAX_MB above %d", limit>>20)
 	}
@@ -165,7 +165,7 @@ func (w *Writer) checkMemory() error {
 	if w.growth <= 0 {
 		return nil
 	}
-	return w.svc.CheckRoomFor("more keys or larger values", w.rec)
+	return w.svc.engine.CheckRoomFor("more keys or larger values", w.rec)
 }
 
 // Commit checks the record and commits it. The caller responds after Await.
@@ -174,9 +174,9 @@ func (w *Writer) Commit() (queend.LSN, error) {
 		return 0, err
 	}
 	if w.SawExpired {
-		return w.svc.CommitWithTime(w.rec), nil
+		return w.svc.engine.CommitWithTime(w.rec), nil
 	}
-	return w.svc.Commit(w.rec), nil
+	return w.svc.engine.Commit(w.rec), nil
 }
 
 // Discard replaces the record by an empty one.

@@ -82,8 +82,8 @@ func (s *Store) Base(ctx context.Context, to BackupSink, urgent func() bool) err
 }
 
 func (s *Store) newBackup(job engine.TaskKind, logDir string) *liveBackup {
-	if s.Replica != nil { // several may run, also one of a retired broker
-		logDir = filepath.Join(backupDir, s.NewID(job).String())
+	if s.engine.Replica != nil { // several may run, also one of a retired broker
+		logDir = filepath.Join(backupDir, s.engine.NewID(job).String())
 	}
 	return &liveBackup{store: s, log: filepath.Join(s.dir.Path, logDir)}
 }
@@ -108,7 +108,9 @@ func (l *liveBackup) run(ctx context.Context, to BackupSink) error {
 	if err := l.send(to); err != nil {
 		return err
 	}
-	return AddObjects(l.objects, func(o *state.ObjectInfo) ([]byte, error) { return s.ReadObject(s.Background, o) }, to)
+	return AddObjects(l.objects, func(o *state.ObjectInfo) ([]byte, error) {
+		return s.ReadObject(s.engine.Background, o)
+	}, to)
 }
 
 // prepare writes a checkpoint and secures every file that the backup needs.
@@ -131,16 +133,16 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 		l.chain = append(l.chain, f)
 	}
 	var lsn, local queend.LSN
-	s.LockedFor(engine.TaskOf(ctx), func() {
-		lsn, local = s.Log.Last(), s.LastLocal()
-		l.moment = MomentOf(lsn, s.State)
-		for _, id := range s.State.Catalog.IDs() {
+	s.engine.LockedFor(engine.TaskOf(ctx), func() {
+		lsn, local = s.engine.Log.Last(), s.engine.LastLocal()
+		l.moment = MomentOf(lsn, s.state)
+		for _, id := range s.state.Catalog.IDs() {
 			s.Files.Pin(id)
 			l.pinned = append(l.pinned, id)
-			l.moment.SegmentBytes += s.State.Catalog.Files[id].Bytes
+			l.moment.SegmentBytes += s.state.Catalog.Files[id].Bytes
 		}
 		for _, number := range s.Files.ObjectFiles() {
-			if o := s.State.Objects.Get(number); o != nil {
+			if o := s.state.Objects.Get(number); o != nil {
 				s.Files.Pin(number)
 				l.pinned = append(l.pinned, number)
 				l.moment.SegmentBytes += o.Bytes
@@ -150,16 +152,16 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 			l.objects = s.ObjectsInBucket()
 		}
 	})
-	if err := s.AwaitSynced(lsn); err != nil {
+	if err := s.engine.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.SyncLocal(), s.raiseFormat(), ctx.Err()); err != nil {
+	if err := cmp.Or(s.engine.SyncLocal(), s.raiseFormat(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {
 		return err
 	}
-	if s.Replica != nil {
+	if s.engine.Replica != nil {
 		return s.joinLogs(newest.Newest(), lsn, local, filepath.Join(l.log, "wal"))
 	}
 	return log.Copy(s.dir.WAL(), log.Span{First: newest.LSN() + 1, Last: lsn}, filepath.Join(l.log, "wal"))
@@ -209,9 +211,9 @@ func (l *liveBackup) sendState(to BackupSink) error {
 		}
 	}
 	err := AddFiles(l.log, to)
-	if s := l.store; s.Replica != nil {
+	if s := l.store; s.engine.Replica != nil {
 		// The broker that follows a retired one deletes the copy, and AddFiles does not miss a directory.
-		err = cmp.Or(s.Log.Err(), err)
+		err = cmp.Or(s.engine.Log.Err(), err)
 	}
 	return err
 }
@@ -222,7 +224,7 @@ func (l *liveBackup) sendSegments(to BackupSink) error {
 		to = l.store.resting(to, l.urgent)
 	}
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
-		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
+		if l.isBase && l.store.engine.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields
 		}
 		err := files.noted(l.pinned[0], addFile(dir.Path, files.path(l.pinned[0]), to))
@@ -247,6 +249,6 @@ func (l *liveBackup) release() {
 	}
 	errs = append(errs, os.RemoveAll(l.log))
 	if err := errors.Join(errs...); err != nil {
-		l.store.Config.Log.Warn("backup: not everything was cleaned up", "error", err)
+		l.store.engine.Config.Log.Warn("backup: not everything was cleaned up", "error", err)
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 // ObjectsInBucket returns the objects that have runs and no file. The caller holds the lock.
 func (s *Store) ObjectsInBucket() (objects []state.ObjectInfo) {
-	for o := range s.State.Objects.InUse {
+	for o := range s.state.Objects.InUse {
 		if s.Files.InBucket(o.Number) {
 			objects = append(objects, o.ObjectInfo)
 		}
@@ -80,7 +80,7 @@ func (s *Store) checkObjects(ctx context.Context, objects []state.ObjectInfo) er
 	}
 	limited, cancel := context.WithTimeout(ctx, longWait)
 	defer cancel()
-	suspects, _ := AbsentObjects(limited, s.Bucket, objects) //nolint:errcheck // the backup reads each object in any case
+	suspects, _ := AbsentObjects(limited, s.engine.Bucket, objects) //nolint:errcheck // the backup reads each object in any case
 	if i := slices.IndexFunc(objects, func(o state.ObjectInfo) bool { return s.IsLost(o.Number) }); i >= 0 {
 		suspects = append(suspects, objects[i])
 	}

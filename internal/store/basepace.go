@@ -17,7 +17,7 @@ const baseRestsFor = state.Hour
 // the files that it pins.
 func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
 	late := s.After(baseRestsFor)
-	hurry := func() bool { return urgent() || s.DiskIsTight() || late() }
+	hurry := func() bool { return urgent() || s.engine.DiskIsTight() || late() }
 	return restingSink{to, s.NewPacer(engine.TaskBackupBase, Share, hurry)}
 }
 

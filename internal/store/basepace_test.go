@@ -23,7 +23,7 @@ func (s slowSink) Add(name string, size int64, r io.Reader) error {
 	if !strings.HasPrefix(name, "segments/") {
 		return nil
 	}
-	want, err := os.ReadFile(filepath.Join(s.rig.Config.Dir, name))
+	want, err := os.ReadFile(filepath.Join(s.rig.engine.Config.Dir, name))
 	assert.NilError(s.rig.T, err)
 	for _, r := range []io.Reader{io.NewSectionReader(r.(io.ReaderAt), 0, size), r} {
 		s.rig.time.Add(2 * state.Millisecond)
@@ -64,9 +64,9 @@ func TestABaseIsLateAfterAnHourOrIfItIsUrgentOrTheDiskIsTight(t *testing.T) {
 	assert.DeepEqual(t, rests, []int64{rest, lateRest})
 
 	rests = nil
-	r.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
-	r.CheckDisk()
-	assert.Assert(t, r.DiskIsTight() && !r.DiskIsFull())
+	r.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
+	r.engine.CheckDisk()
+	assert.Assert(t, r.engine.DiskIsTight() && !r.engine.DiskIsFull())
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
 	assert.DeepEqual(t, rests, []int64{lateRest, lateRest})
 }

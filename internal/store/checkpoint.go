@@ -53,22 +53,22 @@ const (
 // idle. The caller holds s.checkpointing.
 func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	c := &s.checkpoints
-	last := s.Log.Last()
+	last := s.engine.Log.Last()
 	if last != c.seenLSN {
 		c.seenLSN, c.seenAt = last, now
 	}
-	if s.Tasks.Failing(engine.TaskCheckpoint) {
-		return !s.Pausing(engine.TaskCheckpoint), false
+	if s.engine.Tasks.Failing(engine.TaskCheckpoint) {
+		return !s.engine.Pausing(engine.TaskCheckpoint), false
 	}
 	if last == 0 {
 		return false, false
 	}
-	st := s.Log.Stats()
+	st := s.engine.Log.Stats()
 	grown := int64(st.Bytes - c.cutBytes)
-	if grown >= s.Config.CheckpointBytes || grown > 0 && s.DiskIsFull() && s.logTooLong() {
+	if grown >= s.engine.Config.CheckpointBytes || grown > 0 && s.engine.DiskIsFull() && s.logTooLong() {
 		return true, false
 	}
-	if now-c.cutAt >= s.Config.CheckpointSeconds*state.Second && grown >= s.Config.CheckpointBytes/16 {
+	if now-c.cutAt >= s.engine.Config.CheckpointSeconds*state.Second && grown >= s.engine.Config.CheckpointBytes/16 {
 		return true, false
 	}
 	if now-c.seenAt < idleAfter || s.logEmpty(last) {
@@ -94,13 +94,13 @@ func (s *Store) logEmpty(last queend.LSN) bool {
 func (s *Store) CheckpointIfDue() error {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
-	if s.Tasks.Failing(engine.TaskCleanup) {
-		s.Report(engine.TaskCleanup, s.dropChains())
-	} else if s.wal != nil && s.Config.Objects.Store != nil {
-		s.Report(engine.TaskCleanup, s.dropLog())
+	if s.engine.Tasks.Failing(engine.TaskCleanup) {
+		s.engine.Report(engine.TaskCleanup, s.dropChains())
+	} else if s.wal != nil && s.engine.Config.Objects.Store != nil {
+		s.engine.Report(engine.TaskCleanup, s.dropLog())
 	}
 	for range 4 {
-		due, idle := s.checkpointDue(s.Config.Now())
+		due, idle := s.checkpointDue(s.engine.Config.Now())
 		if !due {
 			return nil
 		}
@@ -142,7 +142,7 @@ func (s *Store) wantsBase() bool {
 	}
 	newest := &c.chains[len(c.chains)-1]
 	base := newest.Files[0].Size
-	return base <= s.Config.CheckpointBytes/256 || 2*newest.DeltaBytes() > base || s.logTooLong()
+	return base <= s.engine.Config.CheckpointBytes/256 || 2*newest.DeltaBytes() > base || s.logTooLong()
 }
 
 // LogPerBase is how many times the size of a base the retained log may reach. A much lower value
@@ -162,11 +162,11 @@ func (s *Store) logTooLong() bool {
 		return false
 	}
 	base := chains[len(chains)-1].Files[0].Size
-	most := 4 * max(s.Config.CheckpointBytes, base)
-	if !s.DiskIsFull() {
+	most := 4 * max(s.engine.Config.CheckpointBytes, base)
+	if !s.engine.DiskIsFull() {
 		most = max(most, LogPerBase*min(base, largeBase)+logPerLargeBase*max(base-largeBase, 0))
 	}
-	return s.Log.Stats().DiskBytes-s.checkpoints.unshippedBytes > most
+	return s.engine.Log.Stats().DiskBytes-s.checkpoints.unshippedBytes > most
 }
 
 // checkpoint writes one checkpoint, and deletes the older ones and the log that it replaces. With
@@ -174,7 +174,7 @@ func (s *Store) logTooLong() bool {
 func (s *Store) checkpoint(job engine.TaskKind, base, flushFirst bool) error {
 	s.checkpoints.writer = job
 	info, err := s.nextCheckpoint(base, flushFirst)
-	s.Report(engine.TaskCheckpoint, err)
+	s.engine.Report(engine.TaskCheckpoint, err)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (s *Store) checkpoint(job engine.TaskKind, base, flushFirst bool) error {
 	s.addToChain(info)
 	if info.IsBase() {
 		err = s.dropChains()
-		s.Report(engine.TaskCleanup, err)
+		s.engine.Report(engine.TaskCleanup, err)
 	}
 	return err
 }
@@ -199,7 +199,7 @@ func (s *Store) nextCheckpoint(base, flushFirst bool) (datadir.CheckpointInfo, e
 			return datadir.CheckpointInfo{}, err
 		}
 	}
-	c.cutBytes, c.cutAt = s.Log.Stats().Bytes, s.Config.Now()
+	c.cutBytes, c.cutAt = s.engine.Log.Stats().Bytes, s.engine.Config.Now()
 	lsn, globals := s.cut()
 	header := datadir.CheckpointHeader{Serial: c.serial, Base: c.serial, LSN: lsn}
 	if !base {
@@ -207,7 +207,7 @@ func (s *Store) nextCheckpoint(base, flushFirst bool) (datadir.CheckpointInfo, e
 		header.Base, header.Prev = newest.Files[0].Serial, newest.Newest().Serial
 	}
 	info, err := s.writeCheckpoint(header, globals)
-	s.LockedFor(s.checkpoints.writer, func() { s.State.EndSnapshot(err == nil) })
+	s.engine.LockedFor(s.checkpoints.writer, func() { s.state.EndSnapshot(err == nil) })
 	if err != nil {
 		return info, fmt.Errorf("checkpoint %d: %w", header.Serial, err)
 	}
@@ -217,13 +217,13 @@ func (s *Store) nextCheckpoint(base, flushFirst bool) (datadir.CheckpointInfo, e
 // cut begins the snapshot of a checkpoint and gives it the next serial. It returns the LSN and the
 // first entries of the snapshot.
 func (s *Store) cut() (lsn queend.LSN, globals []byte) {
-	s.LockedFor(s.checkpoints.writer, func() {
-		globals, lsn = s.State.BeginSnapshot(), s.Log.Last()
-		s.State.SavePages()
-		s.Log.Roll()
+	s.engine.LockedFor(s.checkpoints.writer, func() {
+		globals, lsn = s.state.BeginSnapshot(), s.engine.Log.Last()
+		s.state.SavePages()
+		s.engine.Log.Roll()
 		s.checkpoints.serial++
-		if s.Replica != nil {
-			s.checkpoints.serial = uint64(s.Replica.Journal.Cut(lsn))
+		if s.engine.Replica != nil {
+			s.checkpoints.serial = uint64(s.engine.Replica.Journal.Cut(lsn))
 		}
 	})
 	return lsn, globals
@@ -298,15 +298,15 @@ func (s *Store) writeEntries(w *datadir.CheckpointWriter, pacer *Pacer, base boo
 		}
 	}
 	var rest []byte
-	s.LockedFor(s.checkpoints.writer, func() {
-		rest = s.State.WalkSnapshot(base, s.WalkStep, func(entries []byte) {
-			s.Unlocked(func() {
+	s.engine.LockedFor(s.checkpoints.writer, func() {
+		rest = s.state.WalkSnapshot(base, s.WalkStep, func(entries []byte) {
+			s.engine.Unlocked(func() {
 				write(entries)
 				pacer.Rest(0)
 				s.step("walking")
 			})
 		})
-		s.checkpoints.spans = s.State.SavedSpans()
+		s.checkpoints.spans = s.state.SavedSpans()
 	})
 	write(rest)
 	return err
@@ -319,16 +319,16 @@ func (s *Store) persistThrough(lsn queend.LSN) (last queend.LSN, err error) {
 	if _, err := s.flushThrough(s.checkpoints.writer, lsn); err != nil {
 		return 0, err
 	}
-	s.LockedFor(s.checkpoints.writer, func() {
+	s.engine.LockedFor(s.checkpoints.writer, func() {
 		// A member's start replays as far as its journal reaches.
-		if last = s.Log.Last(); s.Replica != nil && last > lsn {
-			s.Replica.Journal.Append(last, s.BeginLocal().Encoder.Buf)
+		if last = s.engine.Log.Last(); s.engine.Replica != nil && last > lsn {
+			s.engine.Replica.Journal.Append(last, s.engine.BeginLocal().Encoder.Buf)
 		}
 	})
-	if s.Replica != nil {
-		return last, s.SyncLocal()
+	if s.engine.Replica != nil {
+		return last, s.engine.SyncLocal()
 	}
-	return last, s.AwaitSynced(last)
+	return last, s.engine.AwaitSynced(last)
 }
 
 // addToChain adds a finished checkpoint to the chains.
@@ -367,8 +367,8 @@ func (s *Store) dropChains() error {
 		return err
 	}
 	older := c.chains[0].Newest()
-	if s.Replica != nil {
-		if err := s.Replica.Journal.DropThrough(queend.LSN(older.Serial)); err != nil {
+	if s.engine.Replica != nil {
+		if err := s.engine.Replica.Journal.DropThrough(queend.LSN(older.Serial)); err != nil {
 			return err
 		}
 	}

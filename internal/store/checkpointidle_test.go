@@ -24,7 +24,7 @@ func TestTrafficDuringACheckpointEndsTheIdleOnes(t *testing.T) {
 func TestTheWaitForAnotherCheckpointIsNoIdleTime(t *testing.T) {
 	r := newStoreRig(t)
 	r.push("q", 10, "m")
-	r.Config.Now = func() int64 {
+	r.engine.Config.Now = func() int64 {
 		if r.checkpointing.TryLock() { // a backup could take it now, for long
 			r.checkpointing.Unlock()
 			defer r.time.Add(idleAfter)

@@ -23,7 +23,7 @@ type chunkKey struct {
 // chunkCache keeps chunks in the slots of one file, and evicts them by the CLOCK algorithm. Only memory knows what a
 // slot holds, so the file is never synced and is of no use after a restart. A failure of the file is a miss.
 type chunkCache struct {
-	*engine.Engine
+	engine   *engine.Engine
 	dir      string
 	capacity int // in slots
 
@@ -45,7 +45,7 @@ type chunkSlot struct {
 
 func newChunkCache(e *engine.Engine, dir string) *chunkCache {
 	capacity := int(max(e.Config.Objects.CacheBytes/chunkBytes, 1))
-	return &chunkCache{Engine: e, dir: dir, capacity: capacity, limit: capacity, byKey: map[chunkKey]*chunkSlot{}}
+	return &chunkCache{engine: e, dir: dir, capacity: capacity, limit: capacity, byKey: map[chunkKey]*chunkSlot{}}
 }
 
 // Consumers must go on while the disk is full, so the cache may always have an eighth of the disk's reserve, within
@@ -60,9 +60,9 @@ func (s *Store) TrimCache() {
 	c := s.objects.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	share := min(max(c.DiskReserve()/8/chunkBytes, fewestSlots), slotsOnFullDisk)
-	if !c.DiskIsFull() {
-		share = max(share, (c.DiskRoom()/chunkBytes+int64(len(c.slots)))/2)
+	share := min(max(c.engine.DiskReserve()/8/chunkBytes, fewestSlots), slotsOnFullDisk)
+	if !c.engine.DiskIsFull() {
+		share = max(share, (c.engine.DiskRoom()/chunkBytes+int64(len(c.slots)))/2)
 	}
 	c.limit = int(min(share, int64(c.capacity)))
 	had := len(c.slots)
@@ -71,7 +71,7 @@ func (s *Store) TrimCache() {
 		c.slots, c.hand = c.slots[:n-1], 0
 	}
 	if len(c.slots) < had && !c.closed {
-		c.Report(engine.TaskObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
+		c.engine.Report(engine.TaskObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *chunkCache) read(key chunkKey, b []byte, at int64) bool {
 	slot.used.Store(true)
 	_, err := c.file.ReadAt(b, slot.at+at)
 	if err != nil {
-		c.Report(engine.TaskObjectCache, err)
+		c.engine.Report(engine.TaskObjectCache, err)
 	}
 	return err == nil
 }
@@ -114,7 +114,7 @@ func (c *chunkCache) put(key chunkKey, data []byte) {
 	if c.closed {
 		return
 	}
-	c.Report(engine.TaskObjectCache, err)
+	c.engine.Report(engine.TaskObjectCache, err)
 	if slot == nil {
 		return
 	}

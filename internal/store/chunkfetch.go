@@ -56,7 +56,8 @@ const (
 
 // fetcher gets chunks from the bucket.
 type fetcher struct {
-	*engine.Engine
+	engine *engine.Engine
+	state  *state.State
 	cache  *chunkCache
 	inline bool // a fetch runs on the goroutine of its request, and none runs ahead
 
@@ -79,7 +80,7 @@ type fetch struct {
 
 func newFetcher(e *engine.Engine, cacheDir string) *fetcher {
 	return &fetcher{
-		Engine: e, cache: newChunkCache(e, cacheDir), inline: e.Config.Manual,
+		engine: e, state: e.State, cache: newChunkCache(e, cacheDir), inline: e.Config.Manual,
 		running: make(chan struct{}, maxFetches), pending: map[chunkKey]*fetch{},
 	}
 }
@@ -138,7 +139,7 @@ func (f *fetcher) begin(o *state.ObjectInfo, index int64, speculative bool) *fet
 	f.pending[key] = begun
 	f.mu.Unlock()
 	run := func() {
-		ctx := engine.WithTask(f.Background, engine.TaskObjectRead)
+		ctx := engine.WithTask(f.engine.Background, engine.TaskObjectRead)
 		begun.data, begun.err = f.get(ctx, o, index*chunkBytes, chunkBytes)
 		if begun.err == nil {
 			f.cache.put(key, begun.data)
@@ -151,14 +152,14 @@ func (f *fetcher) begin(o *state.ObjectInfo, index int64, speculative bool) *fet
 	if f.inline {
 		run()
 	} else {
-		go f.Meters.Run(engine.TaskObjectRead, run)
+		go f.engine.Meters.Run(engine.TaskObjectRead, run)
 	}
 	return begun
 }
 
 // get reads up to length bytes of an object. Its error is ErrUnavailable, or says that the object is lost.
 func (f *fetcher) get(ctx context.Context, o *state.ObjectInfo, at, length int64) (data []byte, err error) {
-	if f.Bucket == nil { // a member can learn of objects after its start
+	if f.engine.Bucket == nil { // a member can learn of objects after its start
 		return nil, ErrUnavailable
 	}
 	length = min(length, o.Bytes-at)
@@ -166,7 +167,7 @@ func (f *fetcher) get(ctx context.Context, o *state.ObjectInfo, at, length int64
 	defer cancel()
 	select {
 	case f.running <- struct{}{}:
-		data, err = f.Bucket.GetRange(limited, ObjectKey(o), at, length)
+		data, err = f.engine.Bucket.GetRange(limited, ObjectKey(o), at, length)
 		<-f.running
 	case <-limited.Done():
 		err = fmt.Errorf("%s: %w", ObjectKey(o), limited.Err())
@@ -196,7 +197,7 @@ func (f *fetcher) note(err error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	if f.health.Swap(health) != health {
-		f.Report(engine.TaskObjectRead, err)
+		f.engine.Report(engine.TaskObjectRead, err)
 	}
 }
 

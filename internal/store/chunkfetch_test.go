@@ -48,7 +48,7 @@ func withFetchRig(t *testing.T, chunks, cached int64, test func(r *fetchRig)) {
 		assert.NilError(t, err)
 		r.objectReaders = newObjectReaders(e, filepath.Join(t.TempDir(), "cache"))
 		defer func() {
-			r.StopBackground()
+			r.engine.StopBackground()
 			synctest.Wait()
 			assert.NilError(t, r.cache.close())
 		}()
@@ -135,11 +135,11 @@ func TestOS24_ACacheThatFailsIsReportedAndPassedBy(t *testing.T) {
 		assert.NilError(r, os.WriteFile(r.cache.dir, nil, 0o600))
 		_, err := r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
-		assert.Assert(r, r.Tasks.Failing(engine.TaskObjectCache))
+		assert.Assert(r, r.engine.Tasks.Failing(engine.TaskObjectCache))
 		assert.NilError(r, os.Remove(r.cache.dir))
 		_, err = r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
-		assert.Assert(r, !r.Tasks.Failing(engine.TaskObjectCache))
+		assert.Assert(r, !r.engine.Tasks.Failing(engine.TaskObjectCache))
 	})
 }
 
@@ -164,13 +164,13 @@ func TestOS25_WaitsGetShorterWhileTheBucketHangs(t *testing.T) {
 			assert.Assert(r, errors.Is(err, ErrUnavailable) && !IsDamage(err), "read %d: %v", i, err)
 			assert.Equal(r, errors.Is(err, ErrNotFetched), c.patience.Hurried, "read %d", i)
 			assert.Equal(r, took, c.took, "read %d", i)
-			assert.Equal(r, r.Tasks.Failing(engine.TaskObjectRead), c.down, "read %d", i)
+			assert.Equal(r, r.engine.Tasks.Failing(engine.TaskObjectRead), c.down, "read %d", i)
 		}
 		time.Sleep(20 * time.Second)
 		_, err := r.read(Patience{Hurried: true}, 100, 10)
 		assert.NilError(r, err, "the chunk has arrived although nobody waited for it")
 		assert.Equal(r, r.calls.Load(), int64(1))
-		assert.Assert(r, !r.Tasks.Failing(engine.TaskObjectRead))
+		assert.Assert(r, !r.engine.Tasks.Failing(engine.TaskObjectRead))
 	})
 }
 

@@ -58,24 +58,24 @@ func (s *Store) IndexIfDue() error {
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
 	if err := s.indexFiles.clear(); err != nil {
-		s.Report(engine.TaskDedupIndex, err)
+		s.engine.Report(engine.TaskDedupIndex, err)
 		return err
 	}
 	var due []queend.QueueID
-	resting := func() bool { return s.failedIndex != nil || s.Pausing(engine.TaskDedupIndex) }
+	resting := func() bool { return s.failedIndex != nil || s.engine.Pausing(engine.TaskDedupIndex) }
 	s.closeIndex(&s.failedIndex)
-	s.LockedFor(engine.TaskDedupIndex, func() {
+	s.engine.LockedFor(engine.TaskDedupIndex, func() {
 		s.reviseIndexedQueues()
-		if !resting() && !s.DiskIsFull() {
+		if !resting() && !s.engine.DiskIsFull() {
 			due = s.indexDemand.due(s.IndexAfter)
 		}
 		s.indexDemand = nil
 	})
 	err := cmp.Or(s.indexQueues(due), s.CompactIndex())
 	failed := err != nil
-	s.LockedFor(engine.TaskDedupIndex, func() { failed = failed || resting() })
+	s.engine.LockedFor(engine.TaskDedupIndex, func() { failed = failed || resting() })
 	if !failed {
-		s.Report(engine.TaskDedupIndex, nil)
+		s.engine.Report(engine.TaskDedupIndex, nil)
 	}
 	return err
 }
@@ -90,10 +90,10 @@ func (s *Store) reviseIndexedQueues() {
 	}
 	for id, entry := range s.index.queues {
 		var window int64
-		if q := s.State.Queues[id]; q != nil {
+		if q := s.state.Queues[id]; q != nil {
 			window = dedupWindow(q)
 		}
-		switch idle := s.Now() - entry.used; {
+		switch idle := s.engine.Now() - entry.used; {
 		case window <= 0, window > entry.window, idle > entry.window, !entry.complete && idle > entry.window/8:
 			delete(s.index.queues, id)
 		case window < entry.window:
@@ -112,8 +112,8 @@ func (s *Store) CompactIndex() error {
 	for {
 		var x *dedupIndex
 		var now int64
-		s.LockedFor(engine.TaskDedupIndex, func() {
-			if x, now = s.index, s.Now(); x != nil {
+		s.engine.LockedFor(engine.TaskDedupIndex, func() {
+			if x, now = s.index, s.engine.Now(); x != nil {
 				x.horizon = max(x.horizon, now)
 			}
 		})
@@ -125,7 +125,7 @@ func (s *Store) CompactIndex() error {
 			pacer.Rest(0)
 			return s.errStopping()
 		}
-		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
+		if worked, err := x.Compact(now, s.engine.DiskRoom()/2, step); !worked || err != nil {
 			s.failIndex(engine.TaskDedupIndex, x, err)
 			return err
 		}
@@ -133,7 +133,7 @@ func (s *Store) CompactIndex() error {
 }
 
 func (s *Store) errStopping() error {
-	if s.Stopping() {
+	if s.engine.Stopping() {
 		return engine.ErrStopped
 	}
 	return nil
@@ -145,10 +145,10 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	if len(ids) == 0 {
 		return nil
 	}
-	began := s.Config.Now()
+	began := s.engine.Config.Now()
 	b := indexBuilder{store: s, queues: map[*state.Queue]*indexedQueue{}}
 	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
-	s.LockedFor(engine.TaskDedupIndex, func() { b.begin(ids) })
+	s.engine.LockedFor(engine.TaskDedupIndex, func() { b.begin(ids) })
 	s.flushing.Unlock()
 	var read []*indexedQueue
 	for q, entry := range b.queues {
@@ -164,16 +164,17 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 		s.failIndex(engine.TaskDedupIndex, b.index, b.err)
 		return b.err
 	}
-	s.LockedFor(engine.TaskDedupIndex, func() {
+	s.engine.LockedFor(engine.TaskDedupIndex, func() {
 		for _, entry := range read {
-			entry.complete, entry.used = true, s.Now()
+			entry.complete, entry.used = true, s.engine.Now()
 		}
 	})
 	if len(read) > 0 {
-		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-began)/1e6)
+		s.engine.Config.Log.Info("dedup index built", "queues", len(read), "seconds",
+			float64(s.engine.Config.Now()-began)/1e6)
 	}
 	if unread != nil {
-		s.Report(engine.TaskDedupIndex, unread)
+		s.engine.Report(engine.TaskDedupIndex, unread)
 	}
 	return unread
 }
@@ -198,7 +199,7 @@ var errNoRoomForIndex = errors.New("the disk is too full to build the dedup inde
 // addBatch starts adding the collected ids to the index.
 func (b *indexBuilder) addBatch() {
 	b.awaitBatch()
-	if b.err == nil && b.store.DiskIsFull() {
+	if b.err == nil && b.store.engine.DiskIsFull() {
 		b.err = errNoRoomForIndex
 	}
 	if b.err == nil {
@@ -222,14 +223,14 @@ func (b *indexBuilder) begin(ids []queend.QueueID) {
 	}
 	if s.index == nil {
 		s.index = &dedupIndex{
-			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.Config.Rand.Uint64()),
+			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.engine.Config.Rand.Uint64()),
 			queues: map[queend.QueueID]*indexedQueue{},
 		}
 		s.index.OnGrow = s.ids.leaveToIndex
 	}
-	b.index, s.index.horizon = s.index, max(s.index.horizon, s.Now())
+	b.index, s.index.horizon = s.index, max(s.index.horizon, s.engine.Now())
 	for _, id := range ids {
-		if q := s.State.Queues[id]; q != nil && s.indexed(q) == nil {
+		if q := s.state.Queues[id]; q != nil && s.indexed(q) == nil {
 			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon, used: s.index.horizon}
 			s.index.queues[id] = b.queues[q]
 		}
@@ -242,8 +243,8 @@ func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error)
 	s := b.store
 	var runs []runRead
 	for walk, more := q.Walk(), true; more && err == nil && b.err == nil; runs = runs[:0] {
-		s.LockedFor(engine.TaskDedupIndex, func() {
-			for p := range s.State.Partitions.Views(slices.Values(walk.Next(snapshotStep))) {
+		s.engine.LockedFor(engine.TaskDedupIndex, func() {
+			for p := range s.state.Partitions.Views(slices.Values(walk.Next(snapshotStep))) {
 				if len(runs) >= snapshotStep {
 					walk.From = p.ID
 					break

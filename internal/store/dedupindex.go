@@ -80,7 +80,7 @@ func newFlushBatch(spans []tailSpan) *dedup.Batch {
 // indexFlushed adds the ids of a flush to the index. A failure discards the index, but does not fail the flush.
 func (s *Store) indexFlushed(b *dedup.Batch) {
 	var x *dedupIndex
-	s.LockedFor(s.flusher, func() { x = s.index })
+	s.engine.LockedFor(s.flusher, func() { x = s.index })
 	// No index begins during a flush, so x is the one that the batch was made for, or nil.
 	if x != nil {
 		s.failIndex(s.flusher, x, x.Add(b))
@@ -94,25 +94,25 @@ func (s *Store) failIndex(job engine.TaskKind, x *dedupIndex, err error) {
 		return // an index is closed only after its failure has been reported
 	}
 	first := false // every lookup that is under way may fail too
-	s.LockedFor(job, func() {
+	s.engine.LockedFor(job, func() {
 		if first = s.index == x; first {
 			s.index, s.failedIndex = nil, x
 		}
 	})
 	if first {
-		s.Report(engine.TaskDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
+		s.engine.Report(engine.TaskDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
 	}
 }
 
 // closeIndex deletes the files of the index that a field of the store points to, if any.
 func (s *Store) closeIndex(field **dedupIndex) {
 	var x *dedupIndex
-	s.LockedFor(engine.TaskDedupIndex, func() { x, *field = *field, nil })
+	s.engine.LockedFor(engine.TaskDedupIndex, func() { x, *field = *field, nil })
 	if x == nil {
 		return
 	}
 	if err := x.Close(); err != nil {
-		s.Report(engine.TaskDedupIndex, err)
+		s.engine.Report(engine.TaskDedupIndex, err)
 	}
 	s.ids.leaveToIndex(0)
 }
@@ -138,7 +138,7 @@ func (fs *indexFiles) clear() error {
 	s := fs.store
 	// Pushes are slow until the new index is built, which must not wait for rests.
 	pacer := s.NewPacer(engine.TaskDedupIndex, leisurely, func() (wanted bool) {
-		s.LockedFor(engine.TaskDedupIndex, func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
+		s.engine.LockedFor(engine.TaskDedupIndex, func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
 		return wanted
 	})
 	for n := range numbers {

@@ -26,8 +26,9 @@ func (r *storeRig) findNew(p *state.Partition, id string, between ...func()) (m 
 	defer lookup.Release()
 	for range 10 {
 		ready := false
-		r.Locked(func() {
-			m, ready = lookup.FindNew(p, []byte(id), segment.Hash([]byte(id)), r.Now()-dedupWindow(p.Queue), 0, p.End-1)
+		r.engine.Locked(func() {
+			m, ready = lookup.FindNew(p, []byte(id), segment.Hash([]byte(id)), r.engine.Now()-dedupWindow(p.Queue), 0,
+				p.End-1)
 		})
 		if ready {
 			return m
@@ -64,14 +65,14 @@ func (r *storeRig) indexedQueue() *state.Partition {
 }
 
 func (r *storeRig) isCovered(p *state.Partition) bool {
-	return r.indexed(p.Queue).covers(r.Now() - dedupWindow(p.Queue))
+	return r.indexed(p.Queue).covers(r.engine.Now() - dedupWindow(p.Queue))
 }
 
 func (r *storeRig) setWindow(q *state.Queue, seconds int64) {
-	rec, ev := r.Begin(), q.Event()
+	rec, ev := r.engine.Begin(), q.Event()
 	ev.Options.DedupWindowSeconds = seconds
 	rec.Add(ev)
-	r.Commit(rec)
+	r.engine.Commit(rec)
 }
 
 func (r *storeRig) indexFilePaths() []string {
@@ -147,7 +148,7 @@ func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 	for _, lookups := range [][]string{{rising(1000), late}, {late}} {
 		r.restart() // forgets the ranges of the runs
 		for _, txn := range lookups {
-			r.findNew(r.State.Partitions.Get(id), txn)
+			r.findNew(r.state.Partitions.Get(id), txn)
 		}
 		if r.must(r.IndexIfDue()); r.index != nil {
 			t.Errorf("an index was built after looking for %v", lookups)
@@ -164,7 +165,7 @@ func TestTheDuplicateVerdictAgreesWithAPlainListWhileTheIndexComesAndGoes(t *tes
 			id   string
 			time int64
 		}
-		all := []pushed{{"first", r.Now()}}
+		all := []pushed{{"first", r.engine.Now()}}
 		p, covered := r.push("q", 1, "first"), 0
 		r.setWindow(p.Queue, 60)
 		change := func() {
@@ -194,7 +195,7 @@ func TestTheDuplicateVerdictAgreesWithAPlainListWhileTheIndexComesAndGoes(t *tes
 			if change(); step%400 == 399 {
 				id := p.ID
 				r.restart()
-				p = r.State.Partitions.Get(id)
+				p = r.state.Partitions.Get(id)
 			}
 			if r.isCovered(p) {
 				covered++
@@ -207,7 +208,7 @@ func TestTheDuplicateVerdictAgreesWithAPlainListWhileTheIndexComesAndGoes(t *tes
 			})
 			var want Match
 			for off, m := range all {
-				if !want.Found && m.id == id && m.time >= r.Now()-dedupWindow(p.Queue) {
+				if !want.Found && m.id == id && m.time >= r.engine.Now()-dedupWindow(p.Queue) {
 					want = Match{Found: true, Offset: queend.Offset(off), ID: got.ID}
 				}
 			}
@@ -227,8 +228,8 @@ func TestACandidateWithAnotherIDIsNoDuplicate(t *testing.T) {
 	p := r.indexedQueue()
 	var b dedup.Batch
 	for _, off := range []queend.Offset{3, 250, 1 << 20} {
-		r.indexed(p.Queue).add(&b, p.ID, off, r.Now(), []byte("new"))
-		r.indexed(p.Queue).add(&b, p.ID, off, r.Now(), []byte("b7"))
+		r.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("new"))
+		r.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("b7"))
 	}
 	if r.must(r.index.Add(&b)); r.findNew(p, "new").Found {
 		t.Error("a new id is found")
@@ -285,11 +286,11 @@ func TestAFailureThatManyLookupsMeetIsReportedOnce(t *testing.T) {
 	r.must(os.Truncate(r.indexFilePaths()[0], 0))
 	r.must(r.PlanWithLookup(func(lookup *IDLookup) bool {
 		for _, id := range numberedIDs("a", 100) {
-			lookup.FindNew(p, []byte(id), segment.Hash([]byte(id)), r.Now()-dedupWindow(p.Queue), 0, p.End-1)
+			lookup.FindNew(p, []byte(id), segment.Hash([]byte(id)), r.engine.Now()-dedupWindow(p.Queue), 0, p.End-1)
 		}
 		return !lookup.Pending()
 	}))
-	got := r.Tasks.Statuses()[engine.TaskDedupIndex-engine.TaskFlush]
+	got := r.engine.Tasks.Statuses()[engine.TaskDedupIndex-engine.TaskFlush]
 	if got.Failures != 1 || !strings.Contains(got.Error, r.dir.Dedup()) {
 		t.Errorf("%+v", got)
 	}
@@ -310,12 +311,12 @@ func TestAFailureOfTheIndexIsReportedAndChangesNoVerdict(t *testing.T) {
 			r.mustFlush()
 			r.wantAt(p, "a7", 7)
 			r.wantAt(p, "d", 300)
-			if r.must(r.IndexIfDue()); r.index != nil || !r.Tasks.Failing(engine.TaskDedupIndex) {
+			if r.must(r.IndexIfDue()); r.index != nil || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the failure is not reported, or the index is still in use")
 			}
 			r.time.Add(engine.RetryAfter + state.Second)
 			r.findNew(p, "new")
-			if r.must(r.IndexIfDue()); !r.isCovered(p) || r.Tasks.Failing(engine.TaskDedupIndex) {
+			if r.must(r.IndexIfDue()); !r.isCovered(p) || r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the index was not built again")
 			}
 			r.wantAt(p, "d", 300)
@@ -337,7 +338,7 @@ func TestADamagedRunKeepsOnlyItsQueueOutOfTheIndex(t *testing.T) {
 	r.must(err)
 	r.must(f.Close())
 	sound := r.queueWithDemand()
-	if err := r.IndexIfDue(); !IsDamage(err) || !r.Tasks.Failing(engine.TaskDedupIndex) {
+	if err := r.IndexIfDue(); !IsDamage(err) || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 		t.Errorf("the damage is not reported: %v", err)
 	}
 	if r.isCovered(broken) || !r.isCovered(sound) {

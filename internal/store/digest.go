@@ -15,9 +15,9 @@ import (
 func (s *Store) Digest(ctx context.Context) (queend.LSN, state.Digest, error) {
 	s.checkpointing.Lock()
 	var d PeriodicDigest
-	s.Locked(func() { d = s.beginDigest() })
+	s.engine.Locked(func() { d = s.beginDigest() })
 	s.finishDigest(engine.Request, &d)
-	return d.LSN, d.Digest, s.Log.Wait(ctx, d.LSN)
+	return d.LSN, d.Digest, s.engine.Log.Wait(ctx, d.LSN)
 }
 
 // PeriodicDigest is the digest of the state at an LSN.
@@ -41,9 +41,9 @@ func (s *Store) beginPeriodicDigest() {
 		return
 	}
 	d := s.beginDigest()
-	go s.Meters.Run(engine.TaskDigest, func() {
+	go s.engine.Meters.Run(engine.TaskDigest, func() {
 		s.finishDigest(engine.TaskDigest, &d)
-		if s.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
+		if s.engine.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
 			s.periodic.Store(&d)
 		}
 	})
@@ -51,18 +51,18 @@ func (s *Store) beginPeriodicDigest() {
 
 // beginDigest fixes the state. The caller holds s.checkpointing and the state lock.
 func (s *Store) beginDigest() (d PeriodicDigest) {
-	d.LSN = s.Log.Last()
-	d.Digest.Add(s.State.BeginSnapshot())
+	d.LSN = s.engine.Log.Last()
+	d.Digest.Add(s.state.BeginSnapshot())
 	return d
 }
 
 // finishDigest adds the entities, and releases s.checkpointing.
 func (s *Store) finishDigest(job engine.TaskKind, d *PeriodicDigest) {
 	defer s.checkpointing.Unlock()
-	s.LockedFor(job, func() {
-		d.Digest.Add(s.State.WalkSnapshot(true, s.WalkStep, func(entries []byte) {
-			s.Unlocked(func() { d.Digest.Add(entries) })
+	s.engine.LockedFor(job, func() {
+		d.Digest.Add(s.state.WalkSnapshot(true, s.WalkStep, func(entries []byte) {
+			s.engine.Unlocked(func() { d.Digest.Add(entries) })
 		}))
-		s.State.EndSnapshot(false)
+		s.state.EndSnapshot(false)
 	})
 }

@@ -262,7 +262,7 @@ func (s *Store) ReadIfLocal(id queend.FileID, fn func(*segment.Reader) error) er
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.
 func (s *Store) FileRetired(id queend.FileID) {
-	s.Files.Retire(id, s.LastLocal())
+	s.Files.Retire(id, s.engine.LastLocal())
 	delete(s.lives, id)
 }
 

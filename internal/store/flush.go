@@ -51,14 +51,14 @@ func (s *Store) TailGrew(p *state.Partition) {
 	if !p.AwaitsFlush {
 		p.AwaitsFlush = true
 		if len(s.tails) == 0 {
-			s.tailSince = s.Now()
+			s.tailSince = s.engine.Now()
 		}
 		s.tails = append(s.tails, p.ID)
 		if p.Flushed == p.First {
 			s.newTails++
 		}
 	}
-	if s.State.TailBytes.Load() > s.Config.TailBytes/2 {
+	if s.state.TailBytes.Load() > s.engine.Config.TailBytes/2 {
 		engine.Notify(s.Signal)
 	}
 }
@@ -66,16 +66,16 @@ func (s *Store) TailGrew(p *state.Partition) {
 // FlushIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
 // failed.
 func (s *Store) FlushIfDue() error {
-	s.CheckDisk()
+	s.engine.CheckDisk()
 	due := false
-	s.LockedFor(engine.TaskFlush, func() {
-		old := len(s.tails) > 0 && s.Now()-s.tailSince >= s.Config.SealAgeSeconds*state.Second
+	s.engine.LockedFor(engine.TaskFlush, func() {
+		old := len(s.tails) > 0 && s.engine.Now()-s.tailSince >= s.engine.Config.SealAgeSeconds*state.Second
 		// A partition cannot be packed before its flush. Only new ones count, because steady traffic to many
 		// partitions would cause a flush every second, whose short runs take memory too.
-		burst := s.StrainsMemory(s.newTails)
-		due = old || burst || s.State.TailBytes.Load() > s.Config.TailBytes/2
+		burst := s.engine.StrainsMemory(s.newTails)
+		due = old || burst || s.state.TailBytes.Load() > s.engine.Config.TailBytes/2
 	})
-	if !due && !s.Tasks.Failing(engine.TaskFlush) {
+	if !due && !s.engine.Tasks.Failing(engine.TaskFlush) {
 		return nil
 	}
 	_, err := s.flush(engine.TaskFlush)
@@ -99,19 +99,19 @@ func (s *Store) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend
 		return s.lastFlush, nil
 	}
 	s.flusher = job
-	defer func() { s.Report(engine.TaskFlush, err) }()
+	defer func() { s.engine.Report(engine.TaskFlush, err) }()
 	p := s.NewPacer(job, draining, nil)
 	var last queend.LSN
-	s.LockedFor(job, func() {
-		last = s.Log.Last()
-		growth := s.State.TailBytes.Load() * state.Second / max(s.Now()-s.tailSince, 1)
+	s.engine.LockedFor(job, func() {
+		last = s.engine.Log.Last()
+		growth := s.state.TailBytes.Load() * state.Second / max(s.engine.Now()-s.tailSince, 1)
 		if growth >= fastGrowth {
 			p.policy = rushing
 		}
 	})
 	spans, drop := s.takeTails(p)
 	if len(spans) == 0 {
-		s.LockedFor(job, func() { s.dropTailIDs(drop) })
+		s.engine.LockedFor(job, func() { s.dropTailIDs(drop) })
 		return s.lastFlush, nil
 	}
 	ids := newFlushBatch(spans)
@@ -124,16 +124,16 @@ func (s *Store) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend
 	s.step("segments written")
 	for i := range files {
 		lsn = s.install(job, &files[i], nil, func(n int) {
-			s.Admission.Changed() // each record shrinks the tails, for which pushes may be waiting
+			s.engine.Admission.Changed() // each record shrinks the tails, for which pushes may be waiting
 			p.Rest(n)
 		})
-		s.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
+		s.engine.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
-	s.LockedFor(job, func() { s.dropTailIDs(drop) })
+	s.engine.LockedFor(job, func() { s.dropTailIDs(drop) })
 	s.lastFlush, s.flushedBelow = lsn, last+1
 	s.step("flushed")
-	s.Admission.Changed()
-	return lsn, s.SyncLocal()
+	s.engine.Admission.Changed()
+	return lsn, s.engine.SyncLocal()
 }
 
 // takeTails returns the listed tails and clears the list. It also returns the generations of
@@ -141,16 +141,16 @@ func (s *Store) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend
 // the next. It rests between its holds of the lock, for the same reason as install.
 func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
-	s.LockedFor(s.flusher, func() {
+	s.engine.LockedFor(s.flusher, func() {
 		list, s.tails = s.tails, nil
 		s.newTails = 0
-		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
+		drop, s.sealedIDs = append(s.sealedIDs, s.state.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory
 	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
-		s.LockedFor(s.flusher, func() {
-			for _, p := range s.State.Partitions.GetAll(part) {
+		s.engine.LockedFor(s.flusher, func() {
+			for _, p := range s.state.Partitions.GetAll(part) {
 				p.AwaitsFlush = false
 				if p.Tail != nil {
 					spans = append(spans, tailSpan{
@@ -170,7 +170,7 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 		total += spans[i].tail.Bytes
 	}
 	for i := range spans {
-		spans[i].temporary = spans[i].temporary && total < s.Config.SegmentBytes/8*7
+		spans[i].temporary = spans[i].temporary && total < s.engine.Config.SegmentBytes/8*7
 	}
 	return spans, drop
 }
@@ -184,10 +184,10 @@ func (s *Store) flushedRecently(p *state.Partition) bool {
 
 // restoreTails undoes takeTails.
 func (s *Store) restoreTails(spans []tailSpan, drop []uint64) {
-	s.LockedFor(s.flusher, func() {
+	s.engine.LockedFor(s.flusher, func() {
 		s.sealedIDs = append(s.sealedIDs, drop...)
 		for i := range spans {
-			if p := spans[i].p; s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
+			if p := spans[i].p; s.state.Partitions.Get(p.ID) == p && p.Tail != nil {
 				s.TailGrew(p)
 			}
 		}
@@ -197,7 +197,7 @@ func (s *Store) restoreTails(spans []tailSpan, drop []uint64) {
 // dropTailIDs drops generations of State.TailIDs whose ids are now found in runs.
 func (s *Store) dropTailIDs(generations []uint64) {
 	for _, g := range generations {
-		s.State.TailIDs.Drop(g)
+		s.state.TailIDs.Drop(g)
 	}
 }
 
@@ -210,7 +210,7 @@ func (s *Store) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 		}
 	}()
 	// A flush that has fallen behind does not yield, because it would get little CPU time on a busy machine.
-	yields := s.NewPacer(s.flusher, yielding, func() bool { return s.headroom() == 0 || s.DiskIsFull() })
+	yields := s.NewPacer(s.flusher, yielding, func() bool { return s.headroom() == 0 || s.engine.DiskIsFull() })
 	write := func(spans []tailSpan) error {
 		if len(spans) == 0 {
 			return nil

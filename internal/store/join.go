@@ -57,7 +57,7 @@ type joinState struct {
 // the lock, which is released in between.
 func (s *Store) planJoin(space engine.DiskSpace) {
 	j := &s.join
-	defer func() { s.Admission.SetJoining(j.merge != nil) }()
+	defer func() { s.engine.Admission.SetJoining(j.merge != nil) }()
 	if space.Room <= 0 {
 		j.merge = nil // the merges that free space may need its files
 		j.err = nil   // it has been reported, and no join can clear it while the disk is full
@@ -66,12 +66,12 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 	if j.merge != nil {
 		return
 	}
-	if s.flushedRuns < j.surveyRuns && s.Config.Now() < j.surveyAt {
+	if s.flushedRuns < j.surveyRuns && s.engine.Config.Now() < j.surveyAt {
 		return
 	}
 	// A survey visits every partition and run, so it waits for a proportional number of new runs.
-	visits := s.State.Partitions.Len() + s.countRuns()
-	*j = joinState{surveyRuns: s.flushedRuns + visits/16 + 1, surveyAt: s.Config.Now() + surveyInterval}
+	visits := s.state.Partitions.Len() + s.countRuns()
+	*j = joinState{surveyRuns: s.flushedRuns + visits/16 + 1, surveyAt: s.engine.Config.Now() + surveyInterval}
 	for _, tier := range joinTiers {
 		if j.merge = s.chooseJoin(tier, space.Room/2); j.merge != nil {
 			return
@@ -85,10 +85,10 @@ func (s *Store) continueJoin() error {
 	done, err := s.advance(m)
 	if err != nil {
 		err = fmt.Errorf("join of %d segment files: %w", len(m.files), err)
-		s.join = joinState{surveyRuns: math.MaxInt, surveyAt: s.Config.Now() + engine.RetryAfter, err: err}
+		s.join = joinState{surveyRuns: math.MaxInt, surveyAt: s.engine.Config.Now() + engine.RetryAfter, err: err}
 	} else if done {
 		s.join = joinState{}
-		s.Config.Log.Info("runs joined", "files", len(m.files))
+		s.engine.Config.Log.Info("runs joined", "files", len(m.files))
 	}
 	return err
 }
@@ -96,33 +96,33 @@ func (s *Store) continueJoin() error {
 // creditJoin lets flushes add half as many runs as the running join has copied, so that it catches up.
 // Long runs count once for every 4 KiB, or a join of those would all but stop the pushes.
 func (s *Store) creditJoin(part *mergePart) {
-	s.Admission.AddJoinLag(-max(int64(len(part.sources)), part.bytes/(4<<10)) * runMemory / 2)
+	s.engine.Admission.AddJoinLag(-max(int64(len(part.sources)), part.bytes/(4<<10)) * runMemory / 2)
 }
 
 // chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.
 func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
-	catalog := s.State.Catalog.Files
-	short := min(tier.runBytes, s.Config.SegmentBytes/4) // no run grows beyond a file
+	catalog := s.state.Catalog.Files
+	short := min(tier.runBytes, s.engine.Config.SegmentBytes/4) // no run grows beyond a file
 	files := slices.DeleteFunc(s.soundFiles(), func(id queend.FileID) bool {
 		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs)
 	})
 	for _, w := range s.windowsOf(files) {
 		factor := tier.factor
-		if w.end < s.Now() { // it gets no more files, so there is no better moment to wait for
+		if w.end < s.engine.Now() { // it gets no more files, so there is no better moment to wait for
 			factor = min(factor, joinTiers[1].factor)
 		}
 		if m := s.joinOf(w.files, factor, room); m != nil {
 			return m
 		}
 	}
-	if int64(s.countRuns())*runMemory > windowedTails*s.Config.TailBytes {
+	if int64(s.countRuns())*runMemory > windowedTails*s.engine.Config.TailBytes {
 		return s.joinOf(slices.DeleteFunc(files, s.endsSoon), tier.factor, room)
 	}
 	return nil
 }
 
 func (s *Store) countRuns() (runs int) {
-	for _, f := range s.State.Catalog.Files {
+	for _, f := range s.state.Catalog.Files {
 		runs += f.Runs
 	}
 	return runs
@@ -130,7 +130,7 @@ func (s *Store) countRuns() (runs int) {
 
 // joinOf is chooseJoin for the files of one window.
 func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
-	catalog := s.State.Catalog.Files
+	catalog := s.state.Catalog.Files
 	if len(files) < factor { // adjacent runs are in different files
 		return nil
 	}
@@ -158,7 +158,7 @@ func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
 // fitOneJoin returns as many of the first files as fit into room bytes, in ascending order.
 func (s *Store) fitOneJoin(files iter.Seq2[int, queend.FileID], room int64) (ids []queend.FileID) {
 	for _, id := range files {
-		if room -= s.State.Catalog.Files[id].LiveBytes(); room < 0 || len(ids) == joinFiles {
+		if room -= s.state.Catalog.Files[id].LiveBytes(); room < 0 || len(ids) == joinFiles {
 			break
 		}
 		ids = append(ids, id)
@@ -190,11 +190,11 @@ const (
 func (s *Store) survey(files []queend.FileID, scope surveyScope) *survey {
 	runs := int64(0)
 	for _, id := range files {
-		runs += int64(s.State.Catalog.Files[id].Runs)
+		runs += int64(s.state.Catalog.Files[id].Runs)
 	}
-	worth := s.Config.SegmentBytes / 4
-	if s.Config.MemoryBytes > 0 {
-		worth = min(worth, s.Config.MemoryBytes/16)
+	worth := s.engine.Config.SegmentBytes / 4
+	if s.engine.Config.MemoryBytes > 0 {
+		worth = min(worth, s.engine.Config.MemoryBytes/16)
 	}
 	if runs*runMemory < worth {
 		return &survey{}
@@ -211,15 +211,15 @@ func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
 		all.oldest, all.newest = min(all.oldest, l.oldest), max(all.newest, l.newest)
 		all.first, all.last = min(all.first, l.first), max(all.last, l.last)
 	}
-	pacer, visited := s.NewPacer(engine.TaskMerge, Share, s.Admission.JoinLags), 0
+	pacer, visited := s.NewPacer(engine.TaskMerge, Share, s.engine.Admission.JoinLags), 0
 	charge := func(visits int) {
 		visited += visits
 		if visited >= runStep {
 			visited = 0
-			s.Unlocked(func() { pacer.Rest(0) })
+			s.engine.Unlocked(func() { pacer.Rest(0) })
 		}
 	}
-	for page := range s.State.Partitions.PagesFrom(all.first) {
+	for page := range s.state.Partitions.PagesFrom(all.first) {
 		if page.First > all.last {
 			break
 		}
@@ -227,7 +227,7 @@ func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
 			page.All &^= page.Compact
 			v.partial = true
 		}
-		for p := range s.State.Partitions.Views(state.InPage(page.First, page.All)) {
+		for p := range s.state.Partitions.Views(state.InPage(page.First, page.All)) {
 			runs := p.Runs()[p.Runs().SinceTime(all.oldest):]
 			runs = runs[:runs.SinceTime(all.newest+1)]
 			v.add(p.ID, runs)

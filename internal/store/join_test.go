@@ -53,7 +53,7 @@ func (r *joinRig) settle() int {
 		before := r.nextFile
 		r.must(r.MergeIfDue())
 		if r.nextFile == before {
-			r.must(r.AwaitSynced(r.Store.Log.Last()))
+			r.must(r.engine.AwaitSynced(r.Store.engine.Log.Last()))
 			r.DeleteRetiredFiles()
 			return r.stored().SegmentRuns
 		}
@@ -64,7 +64,7 @@ func (r *joinRig) settle() int {
 
 // stored counts the runs and bytes of the files.
 func (r *joinRig) stored() (sum StorageStats) {
-	for _, f := range r.State.Catalog.Files {
+	for _, f := range r.state.Catalog.Files {
 		sum.SegmentRuns, sum.SegmentBytes = sum.SegmentRuns+f.Runs, sum.SegmentBytes+f.Bytes
 	}
 	return sum
@@ -74,7 +74,7 @@ func (r *joinRig) stored() (sum StorageStats) {
 func (r *joinRig) wantAllMessages() {
 	r.Helper()
 	for queue, count := range r.pushed {
-		p := r.State.Partition(r.State.Queue(state.DefaultTenant, queue), "p")
+		p := r.state.Partition(r.state.Queue(state.DefaultTenant, queue), "p")
 		var got []segment.Message
 		for _, run := range p.Runs() {
 			r.must(r.Files.use(run.File, func(file *segment.Reader) (err error) {
@@ -91,8 +91,8 @@ func (r *joinRig) wantAllMessages() {
 
 // setRoom makes the disk gate close after so many bytes.
 func (r *joinRig) setRoom(room int64) {
-	r.Config.DiskHighPct = 50
-	r.Config.StatDisk = func(string) (uint64, uint64, error) { return uint64(1<<30 - room), 2 << 30, nil }
+	r.engine.Config.DiskHighPct = 50
+	r.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return uint64(1<<30 - room), 2 << 30, nil }
 }
 
 func TestRunsDependOnThePartitionsAndNotOnTheMessages(t *testing.T) {
@@ -119,8 +119,8 @@ func TestADirectoryOfShortRunsHeals(t *testing.T) {
 	assert.Equal(t, before.SegmentRuns, 40*joinPartitions)
 	assert.Equal(t, r.settle(), joinPartitions)
 	assert.Assert(t, r.stored().SegmentBytes < before.SegmentBytes/4)
-	for _, f := range r.State.Catalog.Files {
-		assert.Assert(t, f.Bytes <= r.Config.SegmentBytes)
+	for _, f := range r.state.Catalog.Files {
+		assert.Assert(t, f.Bytes <= r.engine.Config.SegmentBytes)
 	}
 	r.wantAllMessages()
 }
@@ -128,11 +128,11 @@ func TestADirectoryOfShortRunsHeals(t *testing.T) {
 func TestAJoinGoesOnAfterACrash(t *testing.T) {
 	r := newJoinRig(t)
 	r.rounds(30)
-	r.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
 	r.must(r.continueJoin())
 	assert.Assert(t, r.join.merge != nil, "the join has only one file")
 	r.crash()
-	r.open(r.Config)
+	r.open(r.engine.Config)
 	r.wantAllMessages()
 	assert.Equal(t, r.settle(), joinPartitions)
 	r.wantAllMessages()
@@ -147,7 +147,7 @@ func TestAJoinLeavesTheFilesOfIdlePartitions(t *testing.T) {
 	idle := r.nextFile
 	r.rounds(8)
 	assert.Equal(t, r.settle(), 11*joinPartitions)
-	assert.Assert(t, r.State.Catalog.Files[idle] != nil)
+	assert.Assert(t, r.state.Catalog.Files[idle] != nil)
 }
 
 func TestAJoinSplitsAPartitionThatExceedsAFile(t *testing.T) {
@@ -159,8 +159,8 @@ func TestAJoinSplitsAPartitionThatExceedsAFile(t *testing.T) {
 		r.rounds(1)
 	}
 	assert.Assert(t, r.settle() < joinPartitions+20)
-	for _, f := range r.State.Catalog.Files {
-		assert.Assert(t, f.Bytes <= r.Config.SegmentBytes+FileFrame)
+	for _, f := range r.state.Catalog.Files {
+		assert.Assert(t, f.Bytes <= r.engine.Config.SegmentBytes+FileFrame)
 	}
 	r.wantAllMessages()
 }
@@ -168,12 +168,12 @@ func TestAJoinSplitsAPartitionThatExceedsAFile(t *testing.T) {
 func TestAJoinTakesAtMostHalfOfTheRoom(t *testing.T) {
 	r := newJoinRig(t)
 	r.rounds(30)
-	file := r.State.Catalog.Files[r.nextFile].Bytes
+	file := r.state.Catalog.Files[r.nextFile].Bytes
 	r.setRoom(3 * file)
 	assert.Equal(t, r.settle(), 30*joinPartitions)
 
 	r.time.Add(surveyInterval)
-	r.Locked(func() { r.planJoin(engine.DiskSpace{Room: 11 * file}) })
+	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 11 * file}) })
 	assert.DeepEqual(t, r.join.merge.files, []queend.FileID{1, 2, 3, 4, 5})
 	r.setRoom(0)
 	assert.Equal(t, r.settle(), 30*joinPartitions)
@@ -218,7 +218,7 @@ func TestTheNewestFilesAreJoinedIfTheOldestGainNothing(t *testing.T) {
 	}
 	room := r.stored().SegmentBytes
 	r.rounds(10)
-	r.Locked(func() {
+	r.engine.Locked(func() {
 		m := r.chooseJoin(joinTiers[0], room)
 		assert.Assert(t, m.reads(r.nextFile))
 	})
@@ -242,12 +242,12 @@ func TestTheExpiredPartOfJoinedRunsIsFreed(t *testing.T) {
 	r.settle()
 	joined := r.stored().SegmentBytes
 	r.time.Add(1000 * state.Minute)
-	r.Locked(func() {
-		rec := r.Begin()
-		for p := range r.State.Partitions.All() {
+	r.engine.Locked(func() {
+		rec := r.engine.Begin()
+		for p := range r.state.Partitions.All() {
 			rec.Add(&state.LogStart{Partition: p.ID, Start: 34})
 		}
-		r.Commit(rec)
+		r.engine.Commit(rec)
 	})
 	r.settle()
 	assert.Assert(t, r.stored().SegmentBytes < joined/2, "%d of %d bytes", r.stored().SegmentBytes, joined)
@@ -262,10 +262,10 @@ func TestAFileIsNotRetiredWhileAFlushInstallsIt(t *testing.T) {
 	r.OnStep = func(step string) {
 		switch step {
 		case "segments written":
-			r.Locked(func() {
-				rec := r.Begin()
+			r.engine.Locked(func() {
+				rec := r.engine.Begin()
 				rec.Add(&state.PartitionGone{ID: deleted.ID})
-				r.Commit(rec)
+				r.engine.Commit(rec)
 			})
 		case "runs announced":
 			r.OnStep = nil
@@ -273,7 +273,7 @@ func TestAFileIsNotRetiredWhileAFlushInstallsIt(t *testing.T) {
 		}
 	}
 	r.mustFlush()
-	r.must(r.AwaitSynced(r.Store.Log.Last()))
+	r.must(r.engine.AwaitSynced(r.Store.engine.Log.Last()))
 	r.DeleteRetiredFiles()
 	r.wantAllMessages()
 }
@@ -282,7 +282,7 @@ func TestOnlyAJoinThatHasFallenBehindDoesNotRest(t *testing.T) {
 	r := newJoinRig(t)
 	overdueAfter := func(rounds int) (overdue bool) {
 		r.rounds(rounds)
-		r.Locked(func() { overdue = r.chooseJoin(joinTiers[0], 1<<30).overdue })
+		r.engine.Locked(func() { overdue = r.chooseJoin(joinTiers[0], 1<<30).overdue })
 		return overdue
 	}
 	assert.Assert(t, !overdueAfter(8))

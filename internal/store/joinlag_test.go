@@ -18,17 +18,17 @@ func newLagRig(t *testing.T) *joinRig {
 	const flush = joinPartitions * runMemory
 	r := newJoinRig(t, func(c *engine.Config) { c.AdmitBytes, c.TailBytes = 2*flush, 2*flush })
 	r.rounds(20)
-	assert.Assert(t, r.Admission.Fits(2*flush), "flushes count although no join runs")
-	r.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+	assert.Assert(t, r.engine.Admission.Fits(2*flush), "flushes count although no join runs")
+	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
 	r.rounds(1)
-	assert.Assert(t, r.Admission.Fits(2*flush), "a single flush counts")
+	assert.Assert(t, r.engine.Admission.Fits(2*flush), "a single flush counts")
 	return r
 }
 
 func TestPushesWaitForAJoinThatFallsBehind(t *testing.T) {
 	r := newLagRig(t)
 	r.rounds(2)
-	assert.Assert(t, !r.Admission.Fits(1))
+	assert.Assert(t, !r.engine.Admission.Fits(1))
 	admitted := r.waitingPush()
 	r.must(r.continueJoin())
 	assert.Assert(t, r.join.merge != nil)
@@ -38,8 +38,8 @@ func TestPushesWaitForAJoinThatFallsBehind(t *testing.T) {
 func TestRunsStayBoundedIfFlushesAreFasterThanJoins(t *testing.T) {
 	r := newLagRig(t)
 	for r.pushed["0"] < 200 {
-		r.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
-		for i := 0; i < 10 && r.Admission.Fits(1); i++ {
+		r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+		for i := 0; i < 10 && r.engine.Admission.Fits(1); i++ {
 			r.rounds(1)
 		}
 		if r.join.merge != nil {
@@ -62,12 +62,12 @@ func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newLagRig(t)
 			r.rounds(40)
-			assert.Assert(t, !r.Admission.Fits(1))
+			assert.Assert(t, !r.engine.Admission.Fits(1))
 			admitted := r.waitingPush()
 			stop(r)
 			assert.NilError(t, <-admitted)
 			r.rounds(3)
-			assert.Assert(t, r.Admission.Fits(r.Config.AdmitBytes))
+			assert.Assert(t, r.engine.Admission.Fits(r.engine.Config.AdmitBytes))
 		})
 	}
 }
@@ -76,12 +76,12 @@ func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 func TestANewLeaderDoesNotInheritTheLagOfAFollower(t *testing.T) {
 	r := newLagRig(t)
 	r.rounds(40)
-	r.Replica = &engine.Replica{}
-	r.Locked(r.Lead)
-	r.Replica = nil // the rig has no replicated log
-	assert.Assert(t, r.Admission.Fits(r.Config.AdmitBytes))
+	r.engine.Replica = &engine.Replica{}
+	r.engine.Locked(r.engine.Lead)
+	r.engine.Replica = nil // the rig has no replicated log
+	assert.Assert(t, r.engine.Admission.Fits(r.engine.Config.AdmitBytes))
 	r.rounds(3)
-	assert.Assert(t, !r.Admission.Fits(1), "later flushes do not count")
+	assert.Assert(t, !r.engine.Admission.Fits(1), "later flushes do not count")
 }
 
 func TestMergesRestOnlyForRequestsWhileAJoinLags(t *testing.T) {
@@ -93,7 +93,7 @@ func TestMergesRestOnlyForRequestsWhileAJoinLags(t *testing.T) {
 			}
 			var rested int64
 			r.rest = func(d int64) { rested += d }
-			r.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
+			r.engine.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
 			r.join.merge.overdue = false
 			r.must(r.continueJoin())
 			assert.Equal(t, rested == 0, lags, "rests of %d us", rested)
@@ -109,9 +109,9 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 				r.add("small", 10)
 				r.mustFlush()
 			}
-			r.Admission.SetJoining(false) // forgets the lag of these flushes
-			r.Admission.SetJoining(true)
-			r.Admission.AddJoinLag(lag)
+			r.engine.Admission.SetJoining(false) // forgets the lag of these flushes
+			r.engine.Admission.SetJoining(true)
+			r.engine.Admission.AddJoinLag(lag)
 			join := r.join.merge
 			left := len(join.partitions)
 			var turns []string
@@ -131,13 +131,13 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 func (r *storeRig) waitingPush() <-chan error {
 	admitted := make(chan error, 1)
 	go func() {
-		release, err := r.Admit(r.T.Context(), 1)
+		release, err := r.engine.Admit(r.T.Context(), 1)
 		if err == nil {
 			release()
 		}
 		admitted <- err
 	}()
-	for r.Admission.Stats().Waiting == 0 && len(admitted) == 0 {
+	for r.engine.Admission.Stats().Waiting == 0 && len(admitted) == 0 {
 		runtime.Gosched()
 	}
 	return admitted

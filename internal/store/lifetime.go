@@ -110,7 +110,7 @@ func (s *Store) NoteRetention(began int64) { s.retainedAt = began }
 // isOverdue reports whether retention should have removed what expires at a time. The margin is for a follower, which
 // waits for the rounds of its leader.
 func (s *Store) isOverdue(expiry int64) bool {
-	return s.retainedAt > expiry+2*s.Config.RetentionMS*state.Millisecond
+	return s.retainedAt > expiry+2*s.engine.Config.RetentionMS*state.Millisecond
 }
 
 func (l *fileLife) window() int64 { return l.usual.runs / windowsPerLife }
@@ -118,7 +118,7 @@ func (l *fileLife) window() int64 { return l.usual.runs / windowsPerLife }
 // endsSoon reports whether a file is in the last window of its life.
 func (s *Store) endsSoon(id queend.FileID) bool {
 	l := s.lifeOf(id)
-	return s.Now() >= l.newest+l.usual.runs-l.window()
+	return s.engine.Now() >= l.newest+l.usual.runs-l.window()
 }
 
 // shrinksSoon reports whether a short wait would spare a merge the payloads of a file, or all of it. The wait is
@@ -126,11 +126,11 @@ func (s *Store) endsSoon(id queend.FileID) bool {
 func (s *Store) shrinksSoon(f *index.File) bool {
 	l, longest := s.lifeOf(f.ID), forever
 	if f.LiveBytes() < f.Bytes/4 {
-		longest = s.Config.SealAgeSeconds * state.Second
+		longest = s.engine.Config.SealAgeSeconds * state.Second
 	}
 	isEnding := func(life int64) bool {
 		end := l.newest + life
-		return s.Now() >= end-min(life/windowsPerLife, longest) && !s.isOverdue(end)
+		return s.engine.Now() >= end-min(life/windowsPerLife, longest) && !s.isOverdue(end)
 	}
 	return isEnding(l.usual.payloads) || isEnding(l.usual.runs)
 }

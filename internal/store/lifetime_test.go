@@ -23,11 +23,11 @@ func newAgingRig(t *testing.T, hours int64) *agingRig {
 	for i := range joinPartitions {
 		q := r.push(fmt.Sprint(i), 200, "0").Queue
 		r.pushed[q.Name]++
-		r.Locked(func() {
-			rec, ev := r.Begin(), q.Event()
+		r.engine.Locked(func() {
+			rec, ev := r.engine.Begin(), q.Event()
 			ev.Options.MaxWaitTimeSeconds = r.life / state.Second
 			rec.Add(ev)
-			r.Commit(rec)
+			r.engine.Commit(rec)
 		})
 	}
 	return r
@@ -43,15 +43,15 @@ func (r *agingRig) hours(n int) {
 
 // expire does the work of retention.
 func (r *agingRig) expire() {
-	cutoff := r.Now() - r.life
-	for p := range r.State.Partitions.All() {
+	cutoff := r.engine.Now() - r.life
+	for p := range r.state.Partitions.All() {
 		r.must(r.PlanWithLookup(func(lookup *IDLookup) bool {
 			start, ready := lookup.FirstAt(p, cutoff)
 			if ready {
-				rec := r.Begin()
+				rec := r.engine.Begin()
 				rec.Add(&state.LogStart{Partition: p.ID, Start: start})
 				rec.Add(&state.IDsGone{Partition: p.ID, Below: start})
-				r.Commit(rec)
+				r.engine.Commit(rec)
 			}
 			return ready
 		}))
@@ -79,7 +79,7 @@ func TestFilesExpireWholeAndAreRewrittenOnlyIfTheyLiveLong(t *testing.T) {
 				flushed := r.nextFile
 				runs := r.settle()
 				assert.Assert(t, runs <= mostRuns, "%d runs", runs)
-				for _, run := range r.State.PartitionNamed(state.DefaultTenant, "0", "p").Runs() {
+				for _, run := range r.state.PartitionNamed(state.DefaultTenant, "0", "p").Runs() {
 					if run.File > flushed {
 						rewritten += int(run.Last + 1 - run.First)
 					}
@@ -112,7 +112,7 @@ func TestFilesThatOutliveTheirForecastAreJoined(t *testing.T) {
 func TestAMostlyDeadFileWaitsForItsEndOnlyBrieflyAndWithRoomOnTheDisk(t *testing.T) {
 	for name, change := range map[string]func(*agingRig){
 		"full disk": func(r *agingRig) { r.setDiskFull(true) },
-		"long wait": func(r *agingRig) { r.Config.SealAgeSeconds = 60 },
+		"long wait": func(r *agingRig) { r.engine.Config.SealAgeSeconds = 60 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newAgingRig(t, 20)
@@ -135,14 +135,14 @@ func TestTheLastRunsOfAWideFileAreFoundWithoutItsFooter(t *testing.T) {
 	}
 	r.mustFlush()
 	first, last := parts[0], parts[len(parts)-1]
-	r.Locked(func() {
-		rec := r.Begin()
+	r.engine.Locked(func() {
+		rec := r.engine.Begin()
 		for _, p := range parts[1 : len(parts)-1] {
 			rec.Add(&state.PartitionGone{ID: p.ID})
 		}
-		r.Commit(rec)
+		r.engine.Commit(rec)
 	})
-	found, err := r.partitionsIn(r.State.Catalog.IDs())
+	found, err := r.partitionsIn(r.state.Catalog.IDs())
 	r.must(err)
 	assert.DeepEqual(t, found, []queend.PartitionID{first.ID, last.ID})
 }
@@ -157,7 +157,7 @@ func TestJoinsCrossWindowsWhenRunsTakeMuchMemory(t *testing.T) {
 	r := newAgingRig(t, 20)
 	r.hours(12)
 	assert.Equal(t, r.settle(), 12*joinPartitions)
-	r.Config.TailBytes = 10 * joinPartitions * runMemory / windowedTails
+	r.engine.Config.TailBytes = 10 * joinPartitions * runMemory / windowedTails
 	r.hours(1)
 	assert.Equal(t, r.settle(), joinPartitions)
 	r.wantAllMessages()
@@ -167,12 +167,12 @@ func TestARebuildWaitsForNoFileToExpire(t *testing.T) {
 	r := newAgingRig(t, 20)
 	r.expireMostOfAFile()
 	r.must(r.CheckpointNow(true, false))
-	before, last := r.stored().SegmentBytes, r.Store.Log.Last()
+	before, last := r.stored().SegmentBytes, r.Store.engine.Log.Last()
 	r.crash()
-	rebuild, err := OpenRebuild(r.Config, last)
+	rebuild, err := OpenRebuild(r.engine.Config, last)
 	assert.NilError(t, err)
 	assert.NilError(t, rebuild.MergeIfDue())
 	assert.NilError(t, rebuild.Finish())
-	r.open(r.Config)
+	r.open(r.engine.Config)
 	assert.Assert(t, r.stored().SegmentBytes < before/2)
 }

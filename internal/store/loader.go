@@ -79,7 +79,7 @@ func (l *MessageLoader) meter() Meter {
 // ReserveCopies waits for the memory to decrypt and to encode the messages that a plan has got, as far as they fit
 // into one response. The caller must not hold the lock.
 func (l *MessageLoader) ReserveCopies() error {
-	bytes := 2 * min(l.given, l.store.Config.PopMaxBytes)
+	bytes := 2 * min(l.given, l.store.engine.Config.PopMaxBytes)
 	if err := l.meter().Share.Take(bytes); err != nil {
 		return err
 	}
@@ -112,9 +112,9 @@ func (l *MessageLoader) Load() error {
 			}
 		}
 	}()
-	l.store.Locked(func() {
+	l.store.engine.Locked(func() {
 		for i := range fetches {
-			if p := l.store.State.Partitions.Peek(fetches[i].Partition); p != nil {
+			if p := l.store.state.Partitions.Peek(fetches[i].Partition); p != nil {
 				fetches[i].v = l.store.View(p, fetches[i].Offset, fetches[i].count)
 				fetches[i].v.Patience, fetches[i].v.Meter = l.Patience, l.meter()
 			}
@@ -156,7 +156,7 @@ func (l *MessageLoader) read(s *loadRange) error {
 	var messages []segment.Message
 	if s.v != nil {
 		var err error
-		if messages, err = s.v.readInto(l.scratch, cmp.Or(l.Budget, l.store.Config.PopMaxBytes)); err != nil {
+		if messages, err = s.v.readInto(l.scratch, cmp.Or(l.Budget, l.store.engine.Config.PopMaxBytes)); err != nil {
 			return err
 		}
 		s.v.Bookmark.Release() // or each range would keep a decoded block

@@ -135,7 +135,7 @@ func (l *IDLookup) WaitsFor(q state.QueueKey) bool {
 	if l == nil {
 		return false
 	}
-	thawed := l.store.FrozenUntil(q)
+	thawed := l.store.engine.FrozenUntil(q)
 	if thawed != nil {
 		l.thawed = thawed
 	}
@@ -178,7 +178,7 @@ func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since in
 
 // PrefetchIDs speeds up FindNew for the ids with these values of dedup.Hash. The caller holds the lock.
 func (s *Store) PrefetchIDs(hashes []uint64) {
-	s.State.TailIDs.Prefetch(hashes)
+	s.state.TailIDs.Prefetch(hashes)
 	if s.index != nil {
 		s.index.Prefetch(hashes)
 	}
@@ -241,11 +241,11 @@ func (l *IDLookup) inTail(p *state.Partition, w *wanted, lo, hi queend.Offset) (
 	if lo > hi {
 		return m
 	}
-	l.store.State.IndexTail(p, math.MaxInt)
+	l.store.state.IndexTail(p, math.MaxInt)
 	if w.hasSortKey && w.sortKey > p.Tail.MaxKey {
 		return m
 	}
-	l.store.State.TailIDs.Lookup(dedup.Hash(p.ID, w.hash), func(off queend.Offset) bool {
+	l.store.state.TailIDs.Lookup(dedup.Hash(p.ID, w.hash), func(off queend.Offset) bool {
 		if off < lo || off > hi || m.Found && off > m.Offset {
 			return true
 		}
@@ -403,7 +403,7 @@ func (s *Store) PlanWithLookup(step func(lookup *IDLookup) (ready bool)) error {
 // Plan is PlanWithLookup with an existing lookup, which saves allocations in a loop.
 func (l *IDLookup) Plan(step func(lookup *IDLookup) (ready bool)) error {
 	defer l.reset()
-	return l.store.PlanFor(l.job, func() bool { return step(l) }, l.Load)
+	return l.store.engine.PlanFor(l.job, func() bool { return step(l) }, l.Load)
 }
 
 // For makes l the lookup of a background job, and returns it.

@@ -52,7 +52,7 @@ func (l *IDLookup) isForRetention() bool { return l != nil && l.job == engine.Ta
 
 // FirstCreatedAt is FirstAt for a wall time: it compares with the createdAt that clients see.
 func (s *Store) FirstCreatedAt(l *IDLookup, p *state.Partition, wall int64) (off queend.Offset, ready bool) {
-	for span := range s.State.Clock.From(wall) {
+	for span := range s.state.Clock.From(wall) {
 		if off, ready = l.FirstAt(p, span.Start); !ready || off == p.End || span.End > p.LastPush {
 			return off, ready
 		}

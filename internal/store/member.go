@@ -22,7 +22,7 @@ func (s *Store) openJournal(r *Recovery, found datadir.FoundChains, check func()
 	if len(found.Chains) == 0 {
 		return fmt.Errorf("%w: %s has no checkpoint", datadir.ErrDamaged, s.dir.Checkpoints())
 	}
-	replica, newest := s.Replica, found.Best().Newest()
+	replica, newest := s.engine.Replica, found.Best().Newest()
 	applied := newest.LSN
 	replay := func(tag queend.LSN, rec []byte) error {
 		if err := replica.Log.Read(applied, tag, r.Replay); err != nil {
@@ -41,13 +41,13 @@ func (s *Store) openJournal(r *Recovery, found datadir.FoundChains, check func()
 	if err != nil {
 		return err
 	}
-	s.Log = replica.Log
-	s.NoteApplied(applied)
+	s.engine.Log = replica.Log
+	s.engine.NoteApplied(applied)
 	if err := os.RemoveAll(filepath.Join(s.dir.Path, backupDir)); err != nil {
 		return err
 	}
 	if len(found.Chains) > 1 {
-		return s.Log.DropThrough(found.Chains[0].LSN()) // tells the log what is no longer needed
+		return s.engine.Log.DropThrough(found.Chains[0].LSN()) // tells the log what is no longer needed
 	}
 	return nil
 }
@@ -75,8 +75,8 @@ func (s *Store) createJournal() (err error) {
 	if err := datadir.CreateJournal(c, after); err != nil {
 		return err
 	}
-	s.Log, s.wal = s.Replica.Log, nil
-	s.Replica.Journal, _, err = datadir.OpenJournal(c, after, s.Replica.Log, nil)
+	s.engine.Log, s.wal = s.engine.Replica.Log, nil
+	s.engine.Replica.Journal, _, err = datadir.OpenJournal(c, after, s.engine.Replica.Log, nil)
 	return err
 }
 
@@ -115,7 +115,7 @@ func (s *Store) joinLogs(
 	}
 	span := log.Span{First: datadir.JournalPosition(from.Serial) + 1, Last: position}
 	err = datadir.ScanJournal(s.dir.Journal(), span, func(tag queend.LSN, rec []byte) error {
-		if err := s.Replica.Log.Read(copied, tag, add); err != nil {
+		if err := s.engine.Replica.Log.Read(copied, tag, add); err != nil {
 			return err
 		}
 		copied = tag
@@ -124,7 +124,7 @@ func (s *Store) joinLogs(
 	if err != nil {
 		return err
 	}
-	return s.Replica.Log.Read(copied, lsn, add)
+	return s.engine.Replica.Log.Read(copied, lsn, add)
 }
 
 // joinBytes bounds what joinLogs keeps in memory.

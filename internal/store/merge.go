@@ -39,25 +39,25 @@ func (s *Store) MergeIfDue() (err error) {
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	defer func() {
-		err = cmp.Or(err, s.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
+		err = cmp.Or(err, s.engine.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
 		if err != nil {
-			s.Admission.SetJoining(false) // the join waits for the retry too
+			s.engine.Admission.SetJoining(false) // the join waits for the retry too
 		}
 	}()
 	for round := range mergesPerRound {
-		space, unknown := engine.MeasureDisk(&s.Config)
+		space, unknown := engine.MeasureDisk(&s.engine.Config)
 		if unknown != nil {
-			s.Report(engine.TaskDiskCheck, unknown)
+			s.engine.Report(engine.TaskDiskCheck, unknown)
 		}
 		var files []queend.FileID
 		var damaged *merge
-		s.LockedFor(engine.TaskMerge, func() {
+		s.engine.LockedFor(engine.TaskMerge, func() {
 			s.dropUnused()
 			s.planJoin(space)
 			damaged = s.chooseSalvage(space.Free / 2)
 			files = s.chooseMerge(space)
 		})
-		joinsTurn := round == 0 || round%2 == 0 && s.Admission.JoinLags() // other merges cannot stop a join
+		joinsTurn := round == 0 || round%2 == 0 && s.engine.Admission.JoinLags() // other merges cannot stop a join
 		switch {
 		case damaged != nil:
 			err = s.salvage(damaged)
@@ -103,12 +103,12 @@ const footerCost = 8
 // unless their unused entries would take longer than a walk over all partitions.
 func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
 	var found *survey
-	s.LockedFor(engine.TaskMerge, func() {
+	s.engine.LockedFor(engine.TaskMerge, func() {
 		gone := 0
 		for _, id := range files {
-			gone += s.lifeOf(id).runs - s.State.Catalog.Files[id].Runs
+			gone += s.lifeOf(id).runs - s.state.Catalog.Files[id].Runs
 		}
-		if gone*footerCost > s.State.Partitions.Len()+runStep {
+		if gone*footerCost > s.state.Partitions.Len()+runStep {
 			found = s.findRuns(files, allPartitions)
 		}
 	})
@@ -133,13 +133,13 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 
 // dropUnused retires the files whose runs no partition uses.
 func (s *Store) dropUnused() {
-	rec := s.BeginLocal()
+	rec := s.engine.BeginLocal()
 	for _, id := range s.installedFiles() {
-		if s.State.Catalog.Files[id].Runs == 0 {
+		if s.state.Catalog.Files[id].Runs == 0 {
 			rec.Add(&state.FileGone{ID: id})
 		}
 	}
-	s.CommitLocal(rec)
+	s.engine.CommitLocal(rec)
 }
 
 // chooseMerge returns the files to merge next: those that are half dead, or else a full tier, or
@@ -148,16 +148,16 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	var dead []queend.FileID
 	tiers := map[int][]queend.FileID{}
 	for _, id := range s.soundFiles() {
-		switch f := s.State.Catalog.Files[id]; {
+		switch f := s.state.Catalog.Files[id]; {
 		case s.join.merge.reads(id):
 		case 2*(f.Dead+f.ExpiredIDs) >= f.Bytes:
-			if s.isSmall(f) || s.DiskIsTight() || !s.shrinksSoon(f) {
+			if s.isSmall(f) || s.engine.DiskIsTight() || !s.shrinksSoon(f) {
 				dead = append(dead, id)
 			}
-		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
+		case f.LiveBytes() >= s.engine.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).
 		case s.awaitsJoin(f), f.Runs >= s.runsPerFile()/2:
-		case f.MergedBytes() < s.Config.SegmentBytes/2:
+		case f.MergedBytes() < s.engine.Config.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.MergedBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], id)
 		}
@@ -165,14 +165,14 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	if files := s.fitOneMerge(dead, space.Free/2); len(files) > 0 {
 		return files
 	}
-	tidying := s.Now()-s.smallMergedAt >= s.Config.SealAgeSeconds*state.Second
+	tidying := s.engine.Now()-s.smallMergedAt >= s.engine.Config.SealAgeSeconds*state.Second
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
 		if files := s.chooseInTier(tiers[tier], tidying, space.Room/2); files != nil {
 			return files
 		}
 	}
 	if tidying {
-		s.smallMergedAt = s.Now()
+		s.smallMergedAt = s.engine.Now()
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 // chooseInTier returns the files of a window that fill a tier, or nil. While tidying, two are enough if a merge of
 // them is cheap, or if no more seem to come.
 func (s *Store) chooseInTier(tier []queend.FileID, tidying bool, room int64) []queend.FileID {
-	isLarge := func(id queend.FileID) bool { return !s.isSmall(s.State.Catalog.Files[id]) }
+	isLarge := func(id queend.FileID) bool { return !s.isSmall(s.state.Catalog.Files[id]) }
 	windows := []timeWindow{{files: tier}}
 	if slices.ContainsFunc(tier, isLarge) {
 		windows = s.windowsOf(tier)
@@ -198,17 +198,17 @@ func (s *Store) chooseInTier(tier []queend.FileID, tidying bool, room int64) []q
 }
 
 // isSmall reports whether so little of a file is in use that its lifetime is no reason to put a merge off.
-func (s *Store) isSmall(f *index.File) bool { return f.LiveBytes() < s.Config.SegmentBytes/32 }
+func (s *Store) isSmall(f *index.File) bool { return f.LiveBytes() < s.engine.Config.SegmentBytes/32 }
 
 func (s *Store) isRecent(id queend.FileID) bool {
-	return s.Now()-s.lifeOf(id).newest < s.Config.SealAgeSeconds*state.Second
+	return s.engine.Now()-s.lifeOf(id).newest < s.engine.Config.SealAgeSeconds*state.Second
 }
 
 // awaitsJoin reports whether a file is better left to a join. Only a few such files fit into one merge, which would
 // leave their runs short.
 func (s *Store) awaitsJoin(f *index.File) bool {
 	short := f.LiveBytes() < joinTiers[0].runBytes*int64(f.Runs)
-	return short && f.LiveBytes() >= s.Config.SegmentBytes/MergeFan && s.isRecent(f.ID)
+	return short && f.LiveBytes() >= s.engine.Config.SegmentBytes/MergeFan && s.isRecent(f.ID)
 }
 
 // fitOneMerge returns as many of the first files as fit into one merge that writes at most room
@@ -216,8 +216,8 @@ func (s *Store) awaitsJoin(f *index.File) bool {
 func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.FileID) {
 	sum := int64(0)
 	for _, id := range files {
-		f := s.State.Catalog.Files[id]
-		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
+		f := s.state.Catalog.Files[id]
+		if len(ids) > 0 && (sum+f.MergedBytes() > s.engine.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
 		if f.LiveBytes() <= room { // MergedBytes could be too low, because it assumes compression
@@ -231,7 +231,7 @@ func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.Fil
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
 	pacer := s.NewPacer(engine.TaskDelete, leisurely, nil)
-	s.Report(engine.TaskDelete, s.Files.deleteRetired(s.SyncedLocal(), pacer.Rest))
+	s.engine.Report(engine.TaskDelete, s.Files.deleteRetired(s.engine.SyncedLocal(), pacer.Rest))
 	s.step("swept")
 }
 
@@ -241,5 +241,5 @@ func (s *Store) IDWindow(p *state.Partition) int64 {
 	if !p.Listed {
 		return 0
 	}
-	return state.AckWindow(&p.Queue.Options, s.TxnWindow())
+	return state.AckWindow(&p.Queue.Options, s.engine.TxnWindow())
 }

@@ -19,20 +19,20 @@ func TestMergesWaitForRoom(t *testing.T) {
 	}
 	r.setDiskFull(true)
 	r.must(r.MergeIfDue())
-	assert.Equal(t, len(r.State.Catalog.Files), MergeFan)
+	assert.Equal(t, len(r.state.Catalog.Files), MergeFan)
 	r.setDiskFull(false)
 	r.must(r.MergeIfDue())
-	assert.Equal(t, len(r.State.Catalog.Files), 1)
+	assert.Equal(t, len(r.state.Catalog.Files), 1)
 }
 
 func TestAMergeTakesAtMostHalfOfTheSpace(t *testing.T) {
 	r := newStoreRig(t)
 	f := func(files []index.File, space engine.DiskSpace, want ...queend.FileID) {
 		t.Helper()
-		r.State.Catalog = index.Catalog{}
+		r.state.Catalog = index.Catalog{}
 		for i, file := range files {
 			file.ID, file.Runs = queend.FileID(i+1), 1
-			*r.State.Catalog.Add(file.ID) = file
+			*r.state.Catalog.Add(file.ID) = file
 		}
 		assert.DeepEqual(t, r.chooseMerge(space), want)
 	}

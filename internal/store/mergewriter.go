@@ -61,7 +61,7 @@ type mergeWriter struct {
 func (s *Store) advance(m *merge) (done bool, err error) {
 	var rest merge
 	// Any merge is late while the join lags, because the join waits for it.
-	late := func() bool { return m.overdue || s.DiskIsTight() || s.Admission.JoinLags() }
+	late := func() bool { return m.overdue || s.engine.DiskIsTight() || s.engine.Admission.JoinLags() }
 	pace := s.NewPacer(engine.TaskMerge, merging, late).Rest
 	f, err := s.writeSegment(engine.TaskMerge, engine.TaskMerge, pace, func(file *segment.Writer) error {
 		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge, pace}
@@ -78,10 +78,10 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 	s.install(engine.TaskMerge, &f, m.files, pace)
 	*m = rest
 	done = len(m.partitions)+len(m.large) == 0
-	s.LockedFor(engine.TaskMerge, func() {
+	s.engine.LockedFor(engine.TaskMerge, func() {
 		s.dropUnused()
 		for _, id := range m.files {
-			if done && !m.partial && s.State.Catalog.Files[id] != nil {
+			if done && !m.partial && s.state.Catalog.Files[id] != nil {
 				err = fmt.Errorf("segment file %d has more runs in use than the merge has copied", id)
 			}
 		}
@@ -92,10 +92,10 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 // runsPerFile bounds the partitions in a merged file, so that writing it takes at most a sixteenth of the memory limit.
 func (s *Store) runsPerFile() int {
 	const bytesPerRun = 320 // until the file is installed
-	if s.Config.MemoryBytes <= 0 {
+	if s.engine.Config.MemoryBytes <= 0 {
 		return math.MaxInt
 	}
-	return int(max(s.Config.MemoryBytes/16/bytesPerRun, runStep))
+	return int(max(s.engine.Config.MemoryBytes/16/bytesPerRun, runStep))
 }
 
 // fillShared copies the next partitions until the file is full, and sets the large ones aside. It
@@ -107,7 +107,8 @@ func (s *Store) fillShared(w mergeWriter, m *merge) error {
 			switch {
 			case part.more || part.bytes >= ownFileBytes:
 				m.large = append(m.large, part.id)
-			case w.Size() > max(s.Config.SegmentBytes-part.bytes, s.Config.SegmentBytes/2, FileFrame), runsLeft == 0:
+			case w.Size() > max(s.engine.Config.SegmentBytes-part.bytes, s.engine.Config.SegmentBytes/2,
+				FileFrame), runsLeft == 0:
 				return nil
 			default:
 				runsLeft -= min(len(part.sources), 1)
@@ -136,10 +137,10 @@ func (s *Store) fillOwn(w mergeWriter, m *merge) error {
 
 // nextParts returns a part for each of the first few partitions. That of a deleted one is empty.
 func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []mergePart) {
-	s.LockedFor(engine.TaskMerge, func() {
+	s.engine.LockedFor(engine.TaskMerge, func() {
 		for visited := 0; len(parts) < len(partitions) && visited < runStep; visited++ {
 			var part mergePart
-			if p := s.State.Partitions.Peek(partitions[len(parts)]); p != nil {
+			if p := s.state.Partitions.Peek(partitions[len(parts)]); p != nil {
 				part = s.partOf(m, p)
 				visited += len(p.Runs())
 			}
@@ -152,7 +153,7 @@ func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []me
 // partOf returns the oldest runs that a partition still has in the sources, as many as fit into one file.
 func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 	part := mergePart{queue: p.Queue.ID, id: p.ID, redact: s.redactionOf(p), start: p.LocalStart()}
-	part.leased, _ = p.LeasedIDs(s.LoggedNow())
+	part.leased, _ = p.LeasedIDs(s.engine.LoggedNow())
 	for i, run := range p.Runs() {
 		if !m.reads(run.File) {
 			continue
@@ -161,7 +162,7 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 		if run.Last < part.start && run.PayloadFrom <= run.Last {
 			bytes /= 8 // only its ids will be kept
 		}
-		if part.more = part.bytes > 0 && part.bytes+bytes > s.Config.SegmentBytes; part.more {
+		if part.more = part.bytes > 0 && part.bytes+bytes > s.engine.Config.SegmentBytes; part.more {
 			break
 		}
 		if part.sources == nil {
@@ -169,7 +170,7 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 		}
 		part.sources, part.bytes = append(part.sources, run), part.bytes+bytes
 		if i == 0 {
-			part.cutoff = s.LoggedNow() - s.IDWindow(p)
+			part.cutoff = s.engine.LoggedNow() - s.IDWindow(p)
 		}
 	}
 	return part
@@ -177,7 +178,7 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 
 // copyPart copies the runs of a partition, and joins adjacent ones.
 func (s *Store) copyPart(w mergeWriter, part *mergePart) error {
-	if s.Stopping() {
+	if s.engine.Stopping() {
 		return engine.ErrStopped
 	}
 	if w.isJoin {

@@ -59,7 +59,7 @@ func (s *segmentFiles) ObjectFiles() []queend.FileID {
 
 // AnyInBucket returns an object whose messages can be read only from the bucket, or nil. The caller holds the lock.
 func (s *Store) AnyInBucket() *state.Object {
-	for o := range s.State.Objects.InUse {
+	for o := range s.state.Objects.InUse {
 		if s.Files.InBucket(o.Number) {
 			return o
 		}
@@ -91,13 +91,13 @@ func (s *Store) WriteObjectFile(number queend.FileID, data []byte) error {
 // durable. uploaded is called under the lock.
 func (s *Store) RetireObjectFiles(uploaded func(*state.Object) bool) error {
 	retired := false
-	s.LockedFor(engine.TaskOffload, func() {
+	s.engine.LockedFor(engine.TaskOffload, func() {
 		for _, number := range s.Files.ObjectFiles() {
-			if o := s.State.Objects.Get(number); o != nil && o.Runs > 0 && !uploaded(o) {
+			if o := s.state.Objects.Get(number); o != nil && o.Runs > 0 && !uploaded(o) {
 				continue
 			}
-			if !retired && s.Replica != nil { // a member's start replays only as far as its journal reaches
-				s.Replica.Journal.Append(s.Log.Last(), s.BeginLocal().Encoder.Buf)
+			if !retired && s.engine.Replica != nil { // a member's start replays only as far as its journal reaches
+				s.engine.Replica.Journal.Append(s.engine.Log.Last(), s.engine.BeginLocal().Encoder.Buf)
 			}
 			retired = true
 			s.Files.mu.Lock()
@@ -109,5 +109,5 @@ func (s *Store) RetireObjectFiles(uploaded func(*state.Object) bool) error {
 	if !retired {
 		return nil
 	}
-	return s.SyncLocal()
+	return s.engine.SyncLocal()
 }

@@ -65,8 +65,8 @@ type intent struct {
 // anew, because the network or the cache may be at fault.
 func (s *objectReaders) use(number queend.FileID, in intent, fn func(*segment.Reader) error) (err error) {
 	var o state.ObjectInfo
-	s.LockedFor(in.job, func() {
-		if found := s.State.Objects.Get(number); found != nil {
+	s.engine.LockedFor(in.job, func() {
+		if found := s.state.Objects.Get(number); found != nil {
 			o = found.ObjectInfo
 		}
 	})
@@ -118,7 +118,7 @@ func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
 		s.lost[o.Number] = fmt.Errorf("the object %s with offloaded messages is lost: %w", ObjectKey(o), err)
 		err = &lostError{s.lost[o.Number].Error()}
 		if before == nil {
-			s.Config.Log.Error("storage: offloaded messages cannot be read", "error", err)
+			s.engine.Config.Log.Error("storage: offloaded messages cannot be read", "error", err)
 		}
 	}
 	return err
@@ -127,8 +127,8 @@ func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
 // FindLostObjects lists the bucket, and reports the objects in use that it lacks as lost, as a read of them would.
 func (s *Store) FindLostObjects(ctx context.Context) (needed, lost int, err error) {
 	var objects []state.ObjectInfo
-	s.LockedFor(engine.TaskOf(ctx), func() { objects = s.ObjectsInBucket() })
-	absent, err := AbsentObjects(ctx, s.Bucket, objects)
+	s.engine.LockedFor(engine.TaskOf(ctx), func() { objects = s.ObjectsInBucket() })
+	absent, err := AbsentObjects(ctx, s.engine.Bucket, objects)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -231,7 +231,7 @@ func (s *Store) IsLost(number queend.FileID) bool {
 func (s *Store) Unavailable(p *state.Partition, off queend.Offset) bool {
 	cold := p.Cold()
 	i := cold.At(off)
-	return i < len(cold) && s.Tasks.Failing(engine.TaskObjectRead) && s.Files.InBucket(cold[i].File)
+	return i < len(cold) && s.engine.Tasks.Failing(engine.TaskObjectRead) && s.Files.InBucket(cold[i].File)
 }
 
 // NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.
@@ -253,9 +253,9 @@ func (s *Store) ObjectReads() ObjectReads {
 	o := s.objects
 	o.lostMu.Lock()
 	defer o.lostMu.Unlock()
-	s.Locked(func() {
+	s.engine.Locked(func() {
 		maps.DeleteFunc(o.lost, func(number queend.FileID, _ error) bool {
-			object := s.State.Objects.Get(number)
+			object := s.state.Objects.Get(number)
 			return object == nil || object.Runs == 0
 		})
 	})

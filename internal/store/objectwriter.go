@@ -40,14 +40,14 @@ func (b *pacedBuffer) Write(data []byte) (int, error) {
 }
 
 // MaxObjectBytes returns the size at which an object is full.
-func (s *Store) MaxObjectBytes() int64 { return min(s.Config.SegmentBytes, maxObjectBytes) }
+func (s *Store) MaxObjectBytes() int64 { return min(s.engine.Config.SegmentBytes, maxObjectBytes) }
 
 // NewObjectWriter returns the writer of an object that will have about the given size.
 func (s *Store) NewObjectWriter(number queend.FileID, size int64) *ObjectWriter {
 	w := &ObjectWriter{store: s, number: number, sources: s.Files.sequential()}
-	pacer := s.NewPacer(engine.TaskOffload, Share, s.DiskIsTight)
+	pacer := s.NewPacer(engine.TaskOffload, Share, s.engine.DiskIsTight)
 	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, s.MaxObjectBytes())), pacer.Rest}
-	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: s.Config.ZstdLevel})
+	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: s.engine.Config.ZstdLevel})
 	return w
 }
 
@@ -59,8 +59,8 @@ func (w *ObjectWriter) Full() bool { return w.full || w.runs >= maxObjectRuns }
 func (w *ObjectWriter) Add(p *state.Partition, from, end queend.Offset) (next queend.Offset, err error) {
 	s := w.store
 	var sources index.Runs
-	s.LockedFor(engine.TaskOffload, func() {
-		if from = max(from, p.Start); from < end && s.State.Partitions.Get(p.ID) == p {
+	s.engine.LockedFor(engine.TaskOffload, func() {
+		if from = max(from, p.Start); from < end && s.state.Partitions.Get(p.ID) == p {
 			sources = append(sources, p.Runs().Overlapping(from, end-1)...)
 		}
 		for i := range sources {
@@ -74,7 +74,7 @@ func (w *ObjectWriter) Add(p *state.Partition, from, end queend.Offset) (next qu
 	}()
 	w.writer.Begin(p.Queue.ID, p.ID)
 	for i := 0; i < len(sources) && !w.full; i++ {
-		if s.Stopping() {
+		if s.engine.Stopping() {
 			return 0, engine.ErrStopped
 		}
 		if err := w.sources.use(sources[i].File, func(r *segment.Reader) (err error) {
@@ -97,8 +97,8 @@ func (w *ObjectWriter) AddRetained(o *state.ObjectInfo, data []byte) error {
 	return readAsSegment(bytes.NewReader(data), o, func(r *segment.Reader) error {
 		return r.Entries(func(e segment.Entry) error {
 			from := e.Last + 1
-			s.LockedFor(engine.TaskOffload, func() {
-				if p := s.State.Partitions.Get(e.Partition); p != nil {
+			s.engine.LockedFor(engine.TaskOffload, func() {
+				if p := s.state.Partitions.Get(e.Partition); p != nil {
 					if cold, i := p.Cold(), p.Cold().At(e.Last); i < len(cold) && cold[i].File == o.Number && cold[i].Pos == e.Pos {
 						from = p.Start
 					}

@@ -47,13 +47,13 @@ type Pacer struct {
 
 // NewPacer returns a pacer for a job that begins now. It rests less while late, which may be nil, returns true.
 func (s *Store) NewPacer(job engine.TaskKind, policy Policy, late func() bool) *Pacer {
-	return &Pacer{store: s, job: job, policy: policy, late: late, rested: s.Config.Now()}
+	return &Pacer{store: s, job: job, policy: policy, late: late, rested: s.engine.Config.Now()}
 }
 
 // After reports that a job is late once some microseconds have passed.
 func (s *Store) After(limit int64) (late func() bool) {
-	end := s.Config.Now() + limit
-	return func() bool { return s.Config.Now() >= end }
+	end := s.engine.Config.Now() + limit
+	return func() bool { return s.engine.Config.Now() >= end }
 }
 
 func (p *Pacer) isLate() bool { return p.late != nil && p.late() }
@@ -66,25 +66,25 @@ func (p *Pacer) Rest(n int) {
 		p.yield()
 		return
 	}
-	now := s.Config.Now()
+	now := s.engine.Config.Now()
 	if now-p.rested < shortStep && p.bytes < yieldBytes {
 		return
 	}
 	late := p.isLate()
-	rest := s.Budget.RestAfter(p.job, min(now-p.rested, longStep), now, late)
+	rest := s.engine.Budget.RestAfter(p.job, min(now-p.rested, longStep), now, late)
 	switch {
 	case p.policy == rushing:
 		rest = 0
 	case p.policy == draining:
 		rest = int64(float64(rest) * s.headroom())
-	case p.policy == leisurely && !late, p.policy == merging && !s.Admission.JoinLags():
+	case p.policy == leisurely && !late, p.policy == merging && !s.engine.Admission.JoinLags():
 		rest = max(rest, int64(p.bytes)*state.Second/paceBytes)
 	}
 	// On a full disk there are no pushes to protect, and these jobs free space.
-	if rest > 0 && !s.DiskIsFull() {
-		s.Meters.Rest(p.job, func() { s.rest(rest) })
+	if rest > 0 && !s.engine.DiskIsFull() {
+		s.engine.Meters.Rest(p.job, func() { s.rest(rest) })
 	}
-	p.rested, p.bytes = s.Config.Now(), 0
+	p.rested, p.bytes = s.engine.Config.Now(), 0
 }
 
 func (p *Pacer) yield() {
@@ -93,13 +93,13 @@ func (p *Pacer) yield() {
 	}
 	p.bytes = 0
 	if !p.isLate() {
-		p.store.Meters.Rest(p.job, p.store.yield)
+		p.store.engine.Meters.Rest(p.job, p.store.yield)
 	}
 }
 
 // headroom scales the rests. It is 1 up to the tail size that triggers a flush, and falls to 0 at
 // Config.TailBytes, so that pushes never wait for a flush that is resting.
 func (s *Store) headroom() float64 {
-	tail := s.State.TailBytes.Load()
-	return min(max(2-2*float64(tail)/float64(s.Config.TailBytes), 0), 1)
+	tail := s.state.TailBytes.Load()
+	return min(max(2-2*float64(tail)/float64(s.engine.Config.TailBytes), 0), 1)
 }

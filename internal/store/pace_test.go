@@ -14,26 +14,26 @@ import (
 
 // keepRequestsWaiting makes the budget as small as it gets.
 func (r *storeRig) keepRequestsWaiting() {
-	now := r.Config.Now
-	r.Config.Now = func() int64 {
-		r.Budget.NoteWait(engine.LongWait)
+	now := r.engine.Config.Now
+	r.engine.Config.Now = func() int64 {
+		r.engine.Budget.NoteWait(engine.LongWait)
 		return now()
 	}
 }
 
 func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
 	rig := newStoreRig(t)
-	size := rig.Config.TailBytes
+	size := rig.engine.Config.TailBytes
 	for _, c := range []struct {
 		tail int64
 		want float64
 	}{{0, 1}, {size / 2, 1}, {size * 3 / 4, 0.5}, {size, 0}, {3 * size, 0}} {
-		rig.State.TailBytes.Store(c.tail)
+		rig.state.TailBytes.Store(c.tail)
 		if got := rig.headroom(); got != c.want {
 			t.Errorf("a tail of %d of %d bytes leaves %v, want %v", c.tail, size, got, c.want)
 		}
 	}
-	rig.State.TailBytes.Store(0)
+	rig.state.TailBytes.Store(0)
 }
 
 // tickingClock makes a millisecond pass whenever the time is read.
@@ -122,7 +122,7 @@ func TestAPushIsAdmittedAsSoonAsAnInstallHasMadeRoom(t *testing.T) {
 	var waiting []int
 	r.OnStep = func(step string) {
 		if step == "runs announced" {
-			waiting = append(waiting, r.Admission.Stats().Waiting)
+			waiting = append(waiting, r.engine.Admission.Stats().Waiting)
 		}
 	}
 	r.mustFlush()
@@ -187,9 +187,9 @@ func TestTheRestsOfAFlushCountForTheJobThatNeedsIt(t *testing.T) {
 		slept += time.Millisecond
 	}
 	write := func() error { return r.checkpoint(engine.TaskCheckpoint, true, true) }
-	r.must(r.RunOnce(engine.Task{Kind: engine.TaskCheckpoint, Run: write}))
+	r.must(r.engine.RunOnce(engine.Task{Kind: engine.TaskCheckpoint, Run: write}))
 	assert.Assert(t, slept > 0)
-	for _, job := range r.Timings().Jobs {
+	for _, job := range r.engine.Timings().Jobs {
 		assert.Equal(t, job.Rested >= slept, job.Name == "checkpoint", "%+v after %v", job, slept)
 	}
 }
@@ -209,8 +209,8 @@ func TestACheckpointFlushesOnlyIfNoFlushHasFollowedItsCut(t *testing.T) {
 		r.must(r.CheckpointNow(true, false))
 		assert.Equal(t, int(p.Flushed), 2)
 		r.crash()
-		r.open(r.Config)
-		recovered := r.State.Partitions.Get(p.ID)
+		r.open(r.engine.Config)
+		recovered := r.state.Partitions.Get(p.ID)
 		assert.Equal(t, recovered.End, p.End)
 		assert.Equal(t, int(r.offsetOf(recovered, "before")), 1)
 	}

@@ -19,6 +19,7 @@ import (
 // directory is unusable until Finish has succeeded.
 type Rebuild struct {
 	*Store
+	Engine    *engine.Engine
 	unflushed int64    // bytes of the records since the last flush
 	added     [][]byte // the records of Add
 }
@@ -35,8 +36,8 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 		return nil, err
 	}
 	s := New(e, dir)
-	if err = s.Recover(func() error { return nil }); s.Log != nil {
-		err = cmp.Or(err, s.Log.Close())
+	if err = s.Recover(func() error { return nil }); s.engine.Log != nil {
+		err = cmp.Or(err, s.engine.Log.Close())
 	}
 	if err == nil {
 		e.Replica = &engine.Replica{Log: new(engine.StandingLog)}
@@ -50,8 +51,8 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 	}
 	s.Restore()
 	s.NoteRetention(state.Never) // no file will expire, so merges must not wait for that
-	s.State.Observer = tailObserver{s.State.Observer, s}
-	return &Rebuild{Store: s}, nil
+	s.state.Observer = tailObserver{s.state.Observer, s}
+	return &Rebuild{Store: s, Engine: e}, nil
 }
 
 // tailObserver lists the tails for the next flush.
@@ -64,19 +65,19 @@ func (o tailObserver) Appended(p *state.Partition, _ int) { o.store.TailGrew(p) 
 
 // Apply applies the next record, and keeps it. Flushes and merges in between bound the memory.
 func (r *Rebuild) Apply(rec []byte) (err error) {
-	lsn := r.Log.Last() + 1
-	if r.Locked(func() { err = r.State.Replay(rec) }); err != nil {
+	lsn := r.engine.Log.Last() + 1
+	if r.engine.Locked(func() { err = r.state.Replay(rec) }); err != nil {
 		return fmt.Errorf("%w: record %d: %w", datadir.ErrDamaged, lsn, err)
 	}
-	r.Replica.Log.Applied(lsn)
-	if r.unflushed += int64(len(rec)); r.unflushed < r.Config.TailBytes/2 {
+	r.engine.Replica.Log.Applied(lsn)
+	if r.unflushed += int64(len(rec)); r.unflushed < r.engine.Config.TailBytes/2 {
 		return nil
 	}
 	r.unflushed = 0
 	if _, err := r.Flush(); err != nil {
 		return err
 	}
-	r.Locked(func() { r.State.Pack(r.State.LastTimestamp, func() {}) })
+	r.engine.Locked(func() { r.state.Pack(r.state.LastTimestamp, func() {}) })
 	if err := r.MergeIfDue(); err != nil {
 		return err
 	}
@@ -90,7 +91,9 @@ func (r *Rebuild) Add(rec *state.Record) error {
 	return r.Apply(rec.Encoder.Buf)
 }
 
-func (r *Rebuild) deleteRetired() error { return r.Files.deleteRetired(r.SyncedLocal(), func(int) {}) }
+func (r *Rebuild) deleteRetired() error {
+	return r.Files.deleteRetired(r.engine.SyncedLocal(), func(int) {})
+}
 
 // Finish makes the directory that of a single node again, and closes it.
 func (r *Rebuild) Finish() error {
@@ -104,12 +107,12 @@ func (r *Rebuild) Finish() error {
 	if err := errors.Join(os.RemoveAll(r.dir.Journal()), os.RemoveAll(r.dir.WAL())); err != nil {
 		return err
 	}
-	restored := r.Log.Last() - queend.LSN(len(r.added))
+	restored := r.engine.Log.Last() - queend.LSN(len(r.added))
 	return log.Rewrite(r.logConfig(r.dir.WAL()), log.Span{First: restored + 1, Last: restored}, r.added)
 }
 
 // Abandon closes the directory.
 func (r *Rebuild) Abandon() error {
 	defer r.Close()
-	return r.CloseLog()
+	return r.engine.CloseLog()
 }

@@ -33,7 +33,7 @@ type Recovery struct {
 // Recover loads the newest checkpoint, replays the log after it and opens the log for
 // writing. Nothing on disk changes until the state has passed its own checks and check.
 func (s *Store) Recover(check func() error) error {
-	r := &Recovery{State: s.State, Dir: s.dir, Logger: s.Config.Log}
+	r := &Recovery{State: s.state, Dir: s.dir, Logger: s.engine.Config.Log}
 	found, err := datadir.FindChains(r.Dir.Checkpoints())
 	if err != nil {
 		return err
@@ -42,14 +42,14 @@ func (s *Store) Recover(check func() error) error {
 	if err != nil {
 		return err
 	}
-	s.State.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
+	s.state.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
 	checkAll := func() error {
 		if err := cmp.Or(s.deriveAndCheck(r), s.findObjectFiles()); err != nil {
 			return err
 		}
 		return check()
 	}
-	if s.Replica != nil {
+	if s.engine.Replica != nil {
 		err = s.openJournal(r, found, checkAll)
 	} else {
 		err = s.openLog(after, proven, r.Replay, checkAll)
@@ -96,17 +96,17 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	}
 	c := s.logConfig(s.dir.WAL())
 	c.Proven = proven
-	c.Readable, c.ReadableWhole = s.Config.Objects.Store != nil, true
-	c.RunSpare = func(work func()) { s.Meters.Run(engine.TaskLogSpare, work) }
-	c.OnSpare = func(err error) { s.Report(engine.TaskLogSpare, err) }
-	if !s.Config.Manual {
+	c.Readable, c.ReadableWhole = s.engine.Config.Objects.Store != nil, true
+	c.RunSpare = func(work func()) { s.engine.Meters.Run(engine.TaskLogSpare, work) }
+	c.OnSpare = func(err error) { s.engine.Report(engine.TaskLogSpare, err) }
+	if !s.engine.Config.Manual {
 		c.SparesAhead = sparesAhead
 	}
 	return s.openChecked(c, check, func(c log.Config) (log.Recovery, error) {
 		l, rec, err := log.Open(c, after, replay)
 		if err == nil {
-			s.Log, s.wal = l, l
-			s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
+			s.engine.Log, s.wal = l, l
+			s.engine.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
 		}
 		return rec, err
 	})
@@ -115,9 +115,9 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 // logConfig returns the settings that the log and the storage journal share.
 func (s *Store) logConfig(dir string) log.Config {
 	return log.Config{
-		Dir: dir, SegmentBytes: s.Config.LogSegmentBytes, Sync: s.Config.Sync, SyncInterval: s.Config.SyncInterval,
-		Writer: s.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.Config.OnFail,
-		Now: func() time.Time { return time.UnixMicro(s.Config.Now()) },
+		Dir: dir, SegmentBytes: s.engine.Config.LogSegmentBytes, Sync: s.engine.Config.Sync, SyncInterval: s.engine.Config.SyncInterval,
+		Writer: s.engine.Config.LogWriter, Quarantine: s.dir.Quarantine(), OnFail: s.engine.Config.OnFail,
+		Now: func() time.Time { return time.UnixMicro(s.engine.Config.Now()) },
 	}
 }
 
@@ -140,17 +140,17 @@ func (s *Store) openChecked(c log.Config, check func() error, open func(log.Conf
 		return err
 	}
 	if rec.Dropped > 0 {
-		s.Config.Log.Warn("log: the newest generation had no readable record and was removed; if it once had any, they are lost", "dir", c.Dir, "last", rec.Last)
+		s.engine.Config.Log.Warn("log: the newest generation had no readable record and was removed; if it once had any, they are lost", "dir", c.Dir, "last", rec.Last)
 	}
 	if rec.Cut > 0 {
-		s.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
+		s.engine.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
 	}
 	return nil
 }
 
 // raiseFormat brings the FORMAT file up to what this broker writes. A member must repeat that before a checkpoint or a
 // backup, because its cluster may have been upgraded. The Raft log needs no such step, as each entry names its version.
-func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(s.Format()) }
+func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(s.engine.Format()) }
 
 // LoadChain loads the newest checkpoint chain. It returns the LSN after which the log must be
 // replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are
@@ -224,10 +224,10 @@ func (s *Store) quarantineOrphans(found datadir.FoundChains) error {
 	}
 	for n := range segments {
 		id := queend.FileID(n)
-		if s.State.Catalog.Files[id] != nil || s.Files.IsRetired(id) {
+		if s.state.Catalog.Files[id] != nil || s.Files.IsRetired(id) {
 			continue
 		}
-		s.Config.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.Segment(id))
+		s.engine.Config.Log.Warn("a segment file that nothing names was moved to quarantine", "file", s.dir.Segment(id))
 		if err := s.dir.MoveToQuarantine(s.dir.Segment(id)); err != nil {
 			return fmt.Errorf("segments: %w", err)
 		}

@@ -91,10 +91,10 @@ func (s *Store) holdsErased(id queend.FileID, pacer *Pacer) (bool, error) {
 // searchRuns returns errErased if one of some runs holds erased data.
 func (s *Store) searchRuns(r *segment.Reader, entries []segment.Entry, pacer *Pacer) (err error) {
 	redactions := make([]redaction, len(entries))
-	s.LockedFor(engine.TaskScrub, func() {
+	s.engine.LockedFor(engine.TaskScrub, func() {
 		for i := range entries {
 			e := &entries[i]
-			p := s.State.Partitions.Peek(e.Partition)
+			p := s.state.Partitions.Peek(e.Partition)
 			if !s.redactor.Covers(e.Queue, p) {
 				continue
 			}
@@ -152,10 +152,10 @@ func inBatches(r *segment.Reader, visit func([]segment.Entry) error) error {
 func (s *Store) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, error) {
 	found := false
 	search := func(entries []segment.Entry) error {
-		s.LockedFor(engine.TaskErase, func() {
+		s.engine.LockedFor(engine.TaskErase, func() {
 			for i := 0; i < len(entries) && !found; i++ {
 				e := &entries[i]
-				p := s.State.Partitions.Peek(e.Partition)
+				p := s.state.Partitions.Peek(e.Partition)
 				if erased.Covers(e.Queue, p) {
 					found = p == nil || holdsUnused(e, number, p.Cold(), p.Start)
 				}

@@ -46,7 +46,7 @@ func (r *storeRig) open(cfg engine.Config) {
 
 // crash ends the store without a checkpoint.
 func (r *storeRig) crash() {
-	r.must(r.CloseLog())
+	r.must(r.engine.CloseLog())
 	r.Close()
 }
 
@@ -54,7 +54,7 @@ func (r *storeRig) restart() {
 	r.Helper()
 	r.must(r.CheckpointNow(false, true))
 	r.crash()
-	r.open(r.Config)
+	r.open(r.engine.Config)
 }
 
 func (r *storeRig) must(err error) {
@@ -67,21 +67,21 @@ func (r *storeRig) must(err error) {
 // push stores a message with size bytes of payload for each id, in the only partition of
 // a queue, which it creates if necessary.
 func (r *storeRig) push(queue string, size int, ids ...string) (p *state.Partition) {
-	r.Locked(func() {
-		if r.State.Queue(state.DefaultTenant, queue) == nil {
-			rec := r.Begin()
-			q := r.AddQueue(rec, state.DefaultTenant, queue)
+	r.engine.Locked(func() {
+		if r.state.Queue(state.DefaultTenant, queue) == nil {
+			rec := r.engine.Begin()
+			q := r.engine.AddQueue(rec, state.DefaultTenant, queue)
 			rec.Add(q)
-			rec.Add(&state.PartitionNew{ID: r.State.ReservePartition(rec), Queue: q.ID, UUID: r.MintID(rec.Timestamp), Name: "p"})
-			r.Commit(rec)
+			rec.Add(&state.PartitionNew{ID: r.state.ReservePartition(rec), Queue: q.ID, UUID: r.engine.MintID(rec.Timestamp), Name: "p"})
+			r.engine.Commit(rec)
 		}
-		p = r.State.Partition(r.State.Queue(state.DefaultTenant, queue), "p")
-		rec := r.Begin()
+		p = r.state.Partition(r.state.Queue(state.DefaultTenant, queue), "p")
+		rec := r.engine.Begin()
 		state.AppendPushed(&rec.Encoder, p.ID, p.End, len(ids))
 		for _, id := range ids {
-			codec.AppendMessage(&rec.Encoder, &segment.Message{ID: r.MintID(rec.Timestamp), TxnID: []byte(id), Payload: make([]byte, size)})
+			codec.AppendMessage(&rec.Encoder, &segment.Message{ID: r.engine.MintID(rec.Timestamp), TxnID: []byte(id), Payload: make([]byte, size)})
 		}
-		r.Commit(rec)
+		r.engine.Commit(rec)
 		r.TailGrew(p)
 	})
 	return p
@@ -109,8 +109,8 @@ func (r *storeRig) offsetOf(p *state.Partition, id string) (off queend.Offset) {
 
 func (r *storeRig) setDiskFull(full bool) {
 	used := map[bool]uint64{false: 1, true: 99}[full]
-	r.Config.StatDisk = func(string) (uint64, uint64, error) { return used << 30, 100 << 30, nil }
-	r.CheckDisk()
+	r.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return used << 30, 100 << 30, nil }
+	r.engine.CheckDisk()
 }
 
 func numberedIDs(prefix string, n int) []string {

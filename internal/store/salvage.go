@@ -28,9 +28,9 @@ func (s *Store) soundFiles() []queend.FileID {
 // is released in between.
 func (s *Store) chooseSalvage(room int64) *merge {
 	for _, id := range s.installedFiles() {
-		due := s.Files.isDamaged(id) && s.Config.Now() >= s.salvageAt[id]
-		if due && !s.join.merge.reads(id) && s.State.Catalog.Files[id].LiveBytes() <= room {
-			s.salvageAt[id] = s.Config.Now() + salvageInterval
+		due := s.Files.isDamaged(id) && s.engine.Config.Now() >= s.salvageAt[id]
+		if due && !s.join.merge.reads(id) && s.state.Catalog.Files[id].LiveBytes() <= room {
+			s.salvageAt[id] = s.engine.Config.Now() + salvageInterval
 			return &s.findRuns([]queend.FileID{id}, allPartitions).merge // the footer may be what is damaged
 		}
 	}

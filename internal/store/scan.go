@@ -16,13 +16,14 @@ import (
 
 // Scanner walks over many partitions or messages without holding the state lock for long.
 type Scanner struct {
-	*engine.Engine
-	store *Store
+	engine *engine.Engine
+	state  *state.State
+	store  *Store
 }
 
 // NewScanner returns a Scanner.
 func NewScanner(e *engine.Engine, st *Store) *Scanner {
-	return &Scanner{Engine: e, store: st}
+	return &Scanner{engine: e, state: e.State, store: st}
 }
 
 // The most that a scan examines in one hold of the lock.
@@ -50,7 +51,7 @@ func (s *Scanner) Partitions(
 ) error {
 	walk := q.Walk()
 	if page.Offset > 0 {
-		s.LockedFor(engine.TaskOf(ctx), func() { walk.Skip(page.Offset) })
+		s.engine.LockedFor(engine.TaskOf(ctx), func() { walk.Skip(page.Offset) })
 	}
 	return s.follow(ctx, q, walk, PageEnd(page)-max(page.Offset, 0), visit, afterHold)
 }
@@ -64,7 +65,7 @@ func (s *Scanner) Busy(
 	ctx context.Context, q *state.Queue, addSums func() bool, visit Visitor, afterHold func() error,
 ) error {
 	walk := q.Walk()
-	s.LockedFor(engine.TaskOf(ctx), func() {
+	s.engine.LockedFor(engine.TaskOf(ctx), func() {
 		if addSums == nil || addSums() {
 			walk = q.WalkBusy()
 		}
@@ -102,7 +103,7 @@ func (s *Scanner) follow(
 				left -= len(ids)
 				more = left > 0 && !walk.Done()
 			}
-			for p := range s.State.Partitions.Views(slices.Values(ids)) {
+			for p := range s.state.Partitions.Views(slices.Values(ids)) {
 				if !visit(lookup, p) {
 					ids = ids[slices.Index(ids, p.ID):]
 					return false
@@ -123,7 +124,7 @@ func (s *Scanner) follow(
 // EmitRows passes one part of a response to visit once the state that it shows is durable, and
 // then empties rows for the next part.
 func EmitRows[P, R any](ctx context.Context, s *Scanner, part P, rows *[]R, visit func(P) error) error {
-	if err := s.AwaitAll(ctx); err != nil {
+	if err := s.engine.AwaitAll(ctx); err != nil {
 		return err
 	}
 	err := visit(part)
@@ -135,8 +136,8 @@ func EmitRows[P, R any](ctx context.Context, s *Scanner, part P, rows *[]R, visi
 // sorted by name. keep may be nil. Every listing starts here, so that none can miss the scope.
 func (s *Scanner) QueuesOf(ctx context.Context, tenant queend.ID, keep func(*state.Queue) bool) []*state.Queue {
 	var all []*state.Queue
-	s.Locked(func() {
-		for _, q := range s.State.Queues {
+	s.engine.Locked(func() {
+		for _, q := range s.state.Queues {
 			if q.Tenant == tenant && !q.IsInternal() && (keep == nil || keep(q)) {
 				all = append(all, q)
 			}
@@ -151,7 +152,7 @@ func (s *Scanner) QueuesOf(ctx context.Context, tenant queend.ID, keep func(*sta
 
 // QueueNamed returns the queue with a name, or a refusal with CodeNotFound.
 func (s *Scanner) QueueNamed(tenant queend.ID, name string) (q *state.Queue, err error) {
-	s.Locked(func() { q = s.State.Queue(tenant, name) })
+	s.engine.Locked(func() { q = s.state.Queue(tenant, name) })
 	if q == nil || q.IsInternal() {
 		return nil, engine.Refuse(engine.CodeNotFound, "Queue not found")
 	}
@@ -160,7 +161,7 @@ func (s *Scanner) QueueNamed(tenant queend.ID, name string) (q *state.Queue, err
 
 // QueueExists reports whether a queue still exists.
 func (s *Scanner) QueueExists(q *state.Queue) (yes bool) {
-	s.Locked(func() { yes = s.State.Queues[q.ID] == q })
+	s.engine.Locked(func() { yes = s.state.Queues[q.ID] == q })
 	return yes
 }
 

@@ -35,7 +35,7 @@ type PageBudget struct {
 
 // NewPageBudget returns a budget that also keeps the request charged for its rows, after ReadEach has let go of them.
 func (s *Scanner) NewPageBudget(ctx context.Context) PageBudget {
-	return PageBudget{payload: s.Config.PopMaxBytes, other: MaxPageOtherBytes, memory: membudget.From(ctx)}
+	return PageBudget{payload: s.engine.Config.PopMaxBytes, other: MaxPageOtherBytes, memory: membudget.From(ctx)}
 }
 
 // Fits charges a row to the budget, and reports whether it fits. The first row always does.

@@ -44,7 +44,7 @@ func ReadEach[K, T any](ctx context.Context, s *Scanner, keys []K, read func(*ID
 		return LoadBoth(lookup, messages)
 	}
 	for len(keys) > 0 {
-		if err := s.Plan(step, load); err != nil {
+		if err := s.engine.Plan(step, load); err != nil {
 			return err
 		}
 		if err := messages.ReserveCopies(); err != nil {

@@ -80,7 +80,7 @@ func (x *Scrub) listFiles() (Obstacle, error) {
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	s.redactor = x.redactor
-	s.LockedFor(engine.TaskScrub, func() { x.files, x.lastFile = s.installedFiles(), s.nextFile })
+	s.engine.LockedFor(engine.TaskScrub, func() { x.files, x.lastFile = s.installedFiles(), s.nextFile })
 	x.total = len(x.files)
 	return "", nil
 }
@@ -90,7 +90,7 @@ func (x *Scrub) rewriteFiles() (Obstacle, error) {
 	s := x.store
 	pacer := s.NewPacer(engine.TaskScrub, Share, nil)
 	for len(x.files) > 0 {
-		if s.Stopping() {
+		if s.engine.Stopping() {
 			return "", engine.ErrStopped
 		}
 		x.note(fmt.Sprintf("rewriting segment files, %d of %d done", x.total-len(x.files), x.total))
@@ -116,8 +116,8 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	live, needed := false, int64(0)
-	s.LockedFor(engine.TaskScrub, func() {
-		f := s.State.Catalog.Files[id]
+	s.engine.LockedFor(engine.TaskScrub, func() {
+		f := s.state.Catalog.Files[id]
 		if f != nil && f.Runs == 0 {
 			s.dropUnused()
 		} else if f != nil {
@@ -133,7 +133,7 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 	if s.join.merge.reads(id) {
 		return false, "", s.continueJoin() // which redacts it too
 	}
-	space, err := engine.MeasureDisk(&s.Config)
+	space, err := engine.MeasureDisk(&s.engine.Config)
 	if err != nil {
 		return false, "", err
 	}
@@ -147,26 +147,26 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 
 // deleteRetiredNow deletes the retired files that nobody reads.
 func (s *Store) deleteRetiredNow() error {
-	err := s.SyncLocal()
-	if s.Replica == nil {
-		last := s.Log.Last()
-		err = cmp.Or(s.Log.Wait(s.Background, last), s.wal.Sync())
+	err := s.engine.SyncLocal()
+	if s.engine.Replica == nil {
+		last := s.engine.Log.Last()
+		err = cmp.Or(s.engine.Log.Wait(s.engine.Background, last), s.wal.Sync())
 	}
 	if err != nil {
 		return err
 	}
-	return s.Files.deleteRetired(s.SyncedLocal(), s.NewPacer(engine.TaskDelete, leisurely, nil).Rest)
+	return s.Files.deleteRetired(s.engine.SyncedLocal(), s.NewPacer(engine.TaskDelete, leisurely, nil).Rest)
 }
 
-func (x *Scrub) log() sealedLog { return x.store.Log.(sealedLog) }
+func (x *Scrub) log() sealedLog { return x.store.engine.Log.(sealedLog) }
 
 func (x *Scrub) sealLog() (Obstacle, error) { return "", x.log().Seal() }
 
 // replaceCheckpoints replaces both chains, which have the errors and the progress of jobs, and need the old log.
 func (x *Scrub) replaceCheckpoints() (Obstacle, error) {
 	s := x.store
-	last := s.Log.Last()
-	if err := s.Log.Wait(s.Background, last); err != nil {
+	last := s.engine.Log.Last()
+	if err := s.engine.Log.Wait(s.engine.Background, last); err != nil {
 		return "", err
 	}
 	if !x.log().PassesSeal(last) {
@@ -192,9 +192,9 @@ func (x *Scrub) dropLog() (Obstacle, error) {
 	switch err := s.dropLog(); {
 	case err != nil || !x.log().HoldsSealed():
 		return "", err
-	case s.Shipped() <= s.checkpoints.covered:
+	case s.engine.Shipped() <= s.checkpoints.covered:
 		return awaitsShipping, nil
-	case s.Replica != nil:
+	case s.engine.Replica != nil:
 		return awaitsFollowers, nil
 	}
 	return awaitsRecord, nil
@@ -222,7 +222,7 @@ func (s *Store) deleteLogCopies() error {
 	defer s.checkpointing.Unlock()
 	copies := []string{filepath.Join(s.dir.Path, backupDir), filepath.Join(s.dir.Path, baseDir)}
 	var err error
-	if s.Replica != nil {
+	if s.engine.Replica != nil {
 		parent := copies[0]
 		entries, unread := os.ReadDir(parent)
 		if !errors.Is(unread, os.ErrNotExist) {
@@ -257,9 +257,9 @@ func (x *Scrub) deleteRetired() (Obstacle, error) {
 		return "", err
 	}
 	left := false
-	s.LockedFor(engine.TaskScrub, func() {
+	s.engine.LockedFor(engine.TaskScrub, func() {
 		for n := range segments {
-			if id := queend.FileID(n); id <= x.lastFile && s.State.Catalog.Files[id] == nil {
+			if id := queend.FileID(n); id <= x.lastFile && s.state.Catalog.Files[id] == nil {
 				left = true
 			}
 		}
@@ -278,7 +278,7 @@ func (x *Scrub) deleteRetired() (Obstacle, error) {
 
 // isUnusedObject must be called under the lock.
 func (s *Store) isUnusedObject(number queend.FileID) bool {
-	o := s.State.Objects.Get(number)
+	o := s.state.Objects.Get(number)
 	return o == nil || o.Runs == 0
 }
 
@@ -286,7 +286,7 @@ func (s *Store) isUnusedObject(number queend.FileID) bool {
 func (x *Scrub) emptyCache() (Obstacle, error) {
 	s := x.store
 	busy := false
-	s.LockedFor(engine.TaskScrub, func() {
+	s.engine.LockedFor(engine.TaskScrub, func() {
 		isReplaced := func(id queend.FileID) bool { return s.Files.InBucket(id) && s.isUnusedObject(id) }
 		busy = slices.ContainsFunc(append(s.Files.PinnedFiles(), s.objects.fetching()...), isReplaced)
 	})
@@ -302,7 +302,7 @@ func (x *Scrub) emptyCache() (Obstacle, error) {
 func (x *Scrub) emptyQuarantine() (Obstacle, error) {
 	deleted, err := datadir.Empty(x.store.dir.Quarantine())
 	for _, path := range deleted {
-		x.store.Config.Log.Warn("erase: deleting what was set aside", "path", path)
+		x.store.engine.Config.Log.Warn("erase: deleting what was set aside", "path", path)
 	}
 	return "", err
 }

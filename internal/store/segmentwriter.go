@@ -33,7 +33,7 @@ func (s *Store) writeSegment(
 		if err == nil || permanent || try == writeTries {
 			return f, err
 		}
-		s.Report(j, err)
+		s.engine.Report(j, err)
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *Store) writeSegment(
 func (s *Store) discard(files ...writtenFile) {
 	for i := range files {
 		if err := os.Remove(s.dir.Segment(files[i].id)); err != nil {
-			s.Report(engine.TaskDelete, err)
+			s.engine.Report(engine.TaskDelete, err)
 			s.Files.Retire(files[i].id, 0)
 		}
 	}
@@ -51,7 +51,7 @@ func (s *Store) discard(files ...writtenFile) {
 func (s *Store) trySegment(
 	job engine.TaskKind, pace func(int), fill func(*segment.Writer) error,
 ) (out writtenFile, err error) {
-	s.LockedFor(job, func() {
+	s.engine.LockedFor(job, func() {
 		s.nextFile++
 		out.id = s.nextFile
 	})
@@ -71,7 +71,7 @@ func (s *Store) trySegment(
 		return out, err
 	}
 	back := datadir.NewBackWriter(f, pace)
-	w := segment.NewWriter(back, out.id, segment.Config{Level: s.Config.ZstdLevel})
+	w := segment.NewWriter(back, out.id, segment.Config{Level: s.engine.Config.ZstdLevel})
 	if err := fill(w); err != nil {
 		return out, err
 	}
@@ -104,26 +104,26 @@ func (s *Store) install(
 		if !first {
 			pace(0)
 		}
-		s.LockedFor(job, func() {
+		s.engine.LockedFor(job, func() {
 			part := rest[:min(s.InstallStep, len(rest))]
 			if len(replaces) > 0 {
 				part = s.fitOneStep(part)
 			}
 			rest = rest[len(part):]
-			rec := s.BeginLocal()
+			rec := s.engine.BeginLocal()
 			if first {
 				s.installing = append(s.installing, f.id)
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
 			}
 			rec.Add(&state.FileRuns{ID: f.id, Replaces: replaces, Runs: part})
-			lsn = s.CommitLocal(rec)
+			lsn = s.engine.CommitLocal(rec)
 			if len(rest) == 0 {
 				s.installing = slices.DeleteFunc(s.installing, func(id queend.FileID) bool { return id == f.id })
 			}
-			s.State.Catalog.CountRaw(f.id, f.raw)
+			s.state.Catalog.CountRaw(f.id, f.raw)
 			for i := range part {
-				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
-					s.State.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
+				if p := s.state.Partitions.Get(part[i].Partition); p != nil {
+					s.state.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
 					s.noteRun(p, &part[i].Run)
 				}
 			}
@@ -140,7 +140,7 @@ func (s *Store) install(
 // installedFiles returns the files that may be merged or retired, in ascending order. A file that is
 // being installed could look unused although more runs are to come. The caller holds the lock.
 func (s *Store) installedFiles() []queend.FileID {
-	return slices.DeleteFunc(s.State.Catalog.IDs(), func(id queend.FileID) bool { return slices.Contains(s.installing, id) })
+	return slices.DeleteFunc(s.state.Catalog.IDs(), func(id queend.FileID) bool { return slices.Contains(s.installing, id) })
 }
 
 // fitOneStep returns as many of the merged runs as can be installed in one hold of the lock.
@@ -151,7 +151,7 @@ func (s *Store) fitOneStep(merged []state.PartitionRun) []state.PartitionRun {
 		if visited >= runStep {
 			return merged[:i]
 		}
-		if p := s.State.Partitions.Get(merged[i].Partition); p != nil {
+		if p := s.state.Partitions.Get(merged[i].Partition); p != nil {
 			visited += len(p.Runs())
 		}
 	}

@@ -23,11 +23,11 @@ type StorageStats struct {
 
 // Stats returns the current metrics. The caller holds the lock.
 func (s *Store) Stats() StorageStats {
-	st := s.State
+	st := s.state
 	out := StorageStats{
 		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshIDs: st.TailIDs.Len(), FreshBytes: st.TailIDs.Bytes(),
-		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.Wheel.Len(),
-		Checkpoints: s.made.count.Load(), CheckpointAge: max(s.Config.Now()-s.made.cutAt.Load(), 0),
+		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.engine.Wheel.Len(),
+		Checkpoints: s.made.count.Load(), CheckpointAge: max(s.engine.Config.Now()-s.made.cutAt.Load(), 0),
 	}
 	if s.index != nil {
 		index := s.index.Stats()

@@ -26,7 +26,8 @@ import (
 // Store owns the segment files and checkpoints of a data directory. Its jobs run on goroutines
 // that take the state lock only for short steps, and never while they read or write.
 type Store struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	decoding chan struct{} // has an element for each step that a view decodes
 	dir      *datadir.Dir
 	wal      *log.Log // Log, on a single node
@@ -77,7 +78,8 @@ type Store struct {
 // New returns the store of a locked data directory. Call Recover next.
 func New(e *engine.Engine, dir *datadir.Dir) *Store {
 	s := &Store{
-		Engine: e, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
+		engine: e, state: e.State, dir: dir, Files: newSegmentFiles(dir,
+			e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		Signal: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield,
 		WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{}, lives: map[queend.FileID]*fileLife{},
@@ -104,9 +106,9 @@ const FileFrame = 64
 
 // Restore starts the intervals of the background jobs and lists the tails, once after Recover.
 func (s *Store) Restore() {
-	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
+	s.smallMergedAt, s.checkpoints.cutAt = s.engine.Now(), s.engine.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
-	for p := range s.State.Partitions.Unpacked {
+	for p := range s.state.Partitions.Unpacked {
 		if p.End > p.Flushed {
 			s.TailGrew(p)
 		}
@@ -116,7 +118,7 @@ func (s *Store) Restore() {
 // forgetRuns counts all bytes of the files as dead, until measureRuns has seen their partitions.
 func (s *Store) forgetRuns() {
 	clear(s.lives)
-	for _, f := range s.State.Catalog.Files {
+	for _, f := range s.state.Catalog.Files {
 		f.Dead, f.ExpiredIDs = f.Bytes-FileFrame, 0
 	}
 }
@@ -125,17 +127,17 @@ func (s *Store) forgetRuns() {
 func (s *Store) measureRuns(p *state.Partition) {
 	runs := p.Runs()
 	for i := range runs {
-		f := s.State.Catalog.Files[runs[i].File]
+		f := s.state.Catalog.Files[runs[i].File]
 		f.Dead -= int64(runs[i].Bytes)
 		s.noteRun(p, &runs[i])
 	}
-	s.State.Catalog.Trim(runs, 0, p.LocalStart())
+	s.state.Catalog.Trim(runs, 0, p.LocalStart())
 }
 
 // StartDigests makes a cluster member take its periodic digests.
 func (s *Store) StartDigests() {
-	if s.Replica != nil {
-		s.Locked(func() { s.Replica.OnPeriod = s.beginPeriodicDigest })
+	if s.engine.Replica != nil {
+		s.engine.Locked(func() { s.engine.Replica.OnPeriod = s.beginPeriodicDigest })
 	}
 }
 
@@ -143,8 +145,8 @@ func (s *Store) StartDigests() {
 // the retired files, because a start from a later checkpoint would move them to quarantine.
 func (s *Store) Shutdown() error {
 	defer s.Close()
-	err := s.CloseLog()
-	s.Report(engine.TaskDelete, s.Files.deleteRetired(s.SyncedLocal(), func(int) {}))
+	err := s.engine.CloseLog()
+	s.engine.Report(engine.TaskDelete, s.Files.deleteRetired(s.engine.SyncedLocal(), func(int) {}))
 	return err
 }
 
@@ -152,11 +154,11 @@ func (s *Store) Shutdown() error {
 func (s *Store) Close() {
 	s.closeIndex(&s.failedIndex)
 	s.closeIndex(&s.index)
-	s.StopBackground()
-	s.Report(engine.TaskObjectCache, s.objects.cache.close())
+	s.engine.StopBackground()
+	s.engine.Report(engine.TaskObjectCache, s.objects.cache.close())
 	s.Files.Close()
 	s.dir.Close()
 }
 
 // StartClock sets the clock of a single node. It must follow Recover.
-func (s *Store) StartClock() { s.Engine.StartClock(s.dir) }
+func (s *Store) StartClock() { s.engine.StartClock(s.dir) }

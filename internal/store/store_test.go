@@ -72,10 +72,10 @@ func TestNothingStaysCachedOfRunsThatAreGone(t *testing.T) {
 	if r.ids.filters.Bytes() == 0 || r.ids.chunks.Bytes() == 0 {
 		t.Fatal("the lookups have cached nothing")
 	}
-	rec := r.Begin()
+	rec := r.engine.Begin()
 	rec.Add(&state.LogStart{Partition: p.ID, Start: p.End})
 	rec.Add(&state.IDsGone{Partition: p.ID, Below: p.End})
-	r.Commit(rec)
+	r.engine.Commit(rec)
 	if filters, chunks := r.ids.filters.Bytes(), r.ids.chunks.Bytes(); filters+chunks > 0 {
 		t.Errorf("%d bytes of filters and %d of ids are still cached", filters, chunks)
 	}
@@ -95,7 +95,7 @@ func TestAFailedFlushLeavesNoFiles(t *testing.T) {
 	if _, err := os.Stat(r.dir.Segment(1)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file of the failed flush: %v", err)
 	}
-	if got := r.Tasks.Statuses()[0].Failures; got != writeTries {
+	if got := r.engine.Tasks.Statuses()[0].Failures; got != writeTries {
 		t.Errorf("%d failures were counted, want %d", got, writeTries)
 	}
 }
@@ -112,11 +112,11 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 	serial := r.checkpoints.serial
 	_, err := r.writeCheckpoint(datadir.CheckpointHeader{Serial: serial, Base: serial, LSN: lsn}, globals)
 	r.must(err)
-	r.State.EndSnapshot(false)
+	r.state.EndSnapshot(false)
 	id := r.push("q", 1, "b").ID
 	r.restart()
 	r.restart()
-	if p := r.State.Partitions.Get(id); p == nil || r.offsetOf(p, "b") != 0 {
+	if p := r.state.Partitions.Get(id); p == nil || r.offsetOf(p, "b") != 0 {
 		t.Fatal("the message that followed the failed base is lost")
 	}
 }
@@ -129,10 +129,10 @@ func TestACheckpointRestsOnTheDeletionOfATailThatItCouldNotFlush(t *testing.T) {
 	var deleted queend.LSN
 	r.OnStep = func(step string) {
 		if step == "images" {
-			r.Locked(func() {
-				rec := r.Begin()
+			r.engine.Locked(func() {
+				rec := r.engine.Begin()
 				rec.Add(&state.PartitionGone{ID: p.ID})
-				deleted = r.Commit(rec)
+				deleted = r.engine.Commit(rec)
 			})
 		}
 	}

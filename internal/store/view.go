@@ -33,7 +33,7 @@ type View struct {
 // The caller holds the lock, and must release the view.
 func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View {
 	v := &View{store: s, queue: p.Queue.ID, part: p.ID, from: max(from, p.Start), Bookmark: &segment.Bookmark{}, OtherBudget: MaxPageOtherBytes}
-	v.job = s.Holder()
+	v.job = s.engine.Holder()
 	limit = min(limit, int64(max(p.End-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)

@@ -135,7 +135,7 @@ func (p *rowPlan) seal() (err error) {
 
 // Plan looks the query up in the same hold of the lock, so that a reset cannot come between.
 func (p *rowPlan) Plan(rec *state.Record) (err error) {
-	p.query, err = useQuery(p.scope, p.svc.State.Rows.View, p.tenant, p.Query)
+	p.query, err = useQuery(p.scope, p.svc.state.Rows.View, p.tenant, p.Query)
 	switch {
 	case err != nil:
 		return err
@@ -164,7 +164,7 @@ func (p *rowPlan) write(w *kv.Writer) {
 			continue
 		}
 		if p.Ack == nil && (p.flush.pushes || isWindow(op.Key)) {
-			stored, _ := p.svc.State.Rows.Get(key)
+			stored, _ := p.svc.state.Rows.Get(key)
 			p.flush.changed = max(p.flush.changed, stored.Updated)
 		}
 		if !w.Delete(key) {
@@ -183,7 +183,8 @@ func isWindow(key string) bool { return strings.Contains(key, "\x1f") }
 func (p *rowPlan) Yields(leased bool) bool {
 	mayBeStale := false
 	if p.flush.changed != 0 || p.deletesMissingRow {
-		mayBeStale = !p.svc.reads.admit(&p.query.Query, p.partition, p.flush, p.svc.Now()) && p.flush.changed != 0
+		mayBeStale = !p.svc.reads.admit(&p.query.Query, p.partition, p.flush, p.svc.engine.Now()) &&
+			p.flush.changed != 0
 	}
 	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
 }

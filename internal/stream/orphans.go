@@ -26,7 +26,7 @@ func markerKey(partition state.Key) state.Key {
 // the tenant. The caller holds the lock.
 func (svc *Service) vanished(tenant, id queend.ID) bool {
 	const version7 = 7
-	p := svc.State.PartitionByUUID(id)
+	p := svc.state.PartitionByUUID(id)
 	return id[6]>>4 == version7 && (p == nil || p.Queue.Tenant != tenant)
 }
 
@@ -49,7 +49,7 @@ func (svc *Service) walkOrphans() (deleted int, more bool) {
 	if w.next == nil {
 		return 0, false
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	for visited := 0; w.next != nil && visited+deleted < sweepStep; visited++ {
 		var orphan *state.Key
 		orphan, w.next = svc.visit(*w.next)
@@ -62,14 +62,14 @@ func (svc *Service) walkOrphans() (deleted int, more bool) {
 			w.next = orphan
 		}
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return deleted, true
 }
 
 // visit examines the first row from a key on. It returns the prefix of rows to delete, if any, and
 // the key at which the walk continues, or nil at its end.
 func (svc *Service) visit(from state.Key) (orphan, next *state.Key) {
-	row, found := first(svc.State.Rows.From(from))
+	row, found := first(svc.state.Rows.From(from))
 	switch {
 	case !found:
 		return nil, nil
@@ -81,14 +81,14 @@ func (svc *Service) visit(from state.Key) (orphan, next *state.Key) {
 	partition := row.Key
 	if name, isMarker := strings.CutPrefix(row.Name, markerPrefix); isMarker {
 		partition.Name = name
-		if _, used := first(svc.State.Rows.WithPrefix(partition, "")); !used {
+		if _, used := first(svc.state.Rows.WithPrefix(partition, "")); !used {
 			orphan = &row.Key
 		}
 		return orphan, new(within(row.Key, "\x00"))
 	}
 	partition.Name = row.Name[:idBytes]
 	id, _ := queend.ParseID(partition.Name) //nolint:errcheck // partitionKey has formatted it
-	if _, invented := svc.State.Rows.Get(markerKey(partition)); !invented && svc.vanished(row.Tenant, id) {
+	if _, invented := svc.state.Rows.Get(markerKey(partition)); !invented && svc.vanished(row.Tenant, id) {
 		orphan = &partition
 	}
 	after := partition

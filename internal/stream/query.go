@@ -103,11 +103,11 @@ func (svc *Service) Register(ctx context.Context, tenant queend.ID, req Registra
 	if err != nil {
 		return out, err
 	}
-	svc.Locked(func() { out, err = svc.register(ctx, tenant, req) })
+	svc.engine.Locked(func() { out, err = svc.register(ctx, tenant, req) })
 	if full, ok := errors.AsType[*engine.Rejection](err); ok {
 		return out, engine.Refuse(engine.CodeStorageFull, full.Detail)
 	}
-	return out, cmp.Or(err, svc.AwaitAll(ctx))
+	return out, cmp.Or(err, svc.engine.AwaitAll(ctx))
 }
 
 func checkField(name, text string) error {
@@ -119,7 +119,7 @@ func checkField(name, text string) error {
 
 // register plans and commits a registration. The caller holds the lock.
 func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registration) (out Registered, err error) {
-	rec, rows := svc.Begin(), svc.State.Rows.View
+	rec, rows := svc.engine.Begin(), svc.state.Rows.View
 	w := svc.rows.NewWriter(rec)
 	nameKey := state.Key{Tenant: tenant, Space: nameSpace, Name: req.Name}
 	named, _ := rows.Get(nameKey)
@@ -128,7 +128,9 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	case err != nil:
 		return out, err
 	case q == nil:
-		q = &storedQuery{Query: Query{ID: svc.MintID(w.Now()), Name: req.Name, Created: w.Now(), Generation: w.Now()}}
+		q = &storedQuery{Query: Query{
+			ID: svc.engine.MintID(w.Now()), Name: req.Name, Created: w.Now(), Generation: w.Now(),
+		}}
 		w.Set(nameKey, kv.Sealed{Value: `"` + q.ID.String() + `"`}, state.Never)
 		out.Fresh = true
 	case q.ConfigHash == req.ConfigHash:
@@ -149,10 +151,10 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	}
 	w.Set(key, value, state.Never)
 	if out.Fresh { // a full store must not refuse the reset that would make room
-		err = cmp.Or(w.Check(), svc.DiskRefusal())
+		err = cmp.Or(w.Check(), svc.engine.DiskRefusal())
 	}
 	if err == nil {
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		svc.announceSource(tenant, q)
 	}
 	return out, err
@@ -192,6 +194,8 @@ func (svc *Service) Queries(ctx context.Context, tenant queend.ID, after string,
 // durable. The rows need no lock.
 func (svc *Service) durableRows(ctx context.Context) (rows state.View[state.Row], timestamp int64, err error) {
 	var lsn queend.LSN
-	svc.Locked(func() { rows, timestamp, lsn = svc.State.Rows.Frozen(), svc.State.LastTimestamp, svc.Log.Last() })
-	return rows, timestamp, svc.Await(ctx, lsn)
+	svc.engine.Locked(func() {
+		rows, timestamp, lsn = svc.state.Rows.Frozen(), svc.state.LastTimestamp, svc.engine.Log.Last()
+	})
+	return rows, timestamp, svc.engine.Await(ctx, lsn)
 }

@@ -92,9 +92,9 @@ func (s *Snapshot) Each(ctx context.Context, visit func(Row) error) error {
 // that it has returned.
 func (s *Snapshot) remember(sessionEnd float64) {
 	svc, filtered := s.svc, s.read.RipeAt != nil
-	svc.Locked(func() {
-		now := svc.Now()
-		closing := filtered || sessionEnd <= float64(svc.WallNow()/state.Millisecond)
+	svc.engine.Locked(func() {
+		now := svc.engine.Now()
+		closing := filtered || sessionEnd <= float64(svc.engine.WallNow()/state.Millisecond)
 		added := read{saw: s.timestamp, time: now, closing: closing, filtered: filtered}
 		svc.reads.put(s.source, svc.reads.get(s.source).with(added))
 	})

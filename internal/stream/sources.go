@@ -29,9 +29,9 @@ func (svc *Service) announceSource(tenant queend.ID, q *storedQuery) {
 // announceSources tells the consumer the source and the group of every stored query.
 func (svc *Service) announceSources() {
 	for tenant := range svc.tenantsWithRows {
-		for row := range svc.State.Rows.WithPrefix(state.Key{Tenant: tenant, Space: querySpace}, "") {
+		for row := range svc.state.Rows.WithPrefix(state.Key{Tenant: tenant, Space: querySpace}, "") {
 			// A query that cannot be decoded has no runner, because each of its cycles fails with that error.
-			if q, err := findQuery(svc.State.Rows.View, tenant, row.Name); err == nil && q != nil {
+			if q, err := findQuery(svc.state.Rows.View, tenant, row.Name); err == nil && q != nil {
 				svc.announceSource(tenant, q)
 				svc.consumer.RecallCycle(tenant, q.LastAck.Queue, q.LastAck.Group)
 			}
@@ -41,7 +41,7 @@ func (svc *Service) announceSources() {
 
 func (svc *Service) tenantsWithRows(yield func(queend.ID) bool) {
 	for next := new(state.Key); next != nil; {
-		row, found := first(svc.State.Rows.From(state.Key{Tenant: next.Tenant}))
+		row, found := first(svc.state.Rows.From(state.Key{Tenant: next.Tenant}))
 		if !found || !yield(row.Tenant) {
 			return
 		}

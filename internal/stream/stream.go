@@ -38,7 +38,8 @@ var ErrScope = errors.New("broker: the query uses a queue outside the caller's s
 
 // Service serves stream processors. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	rows     *kv.Service
 	consumer *consume.Service
 
@@ -50,14 +51,16 @@ type Service struct {
 
 // New returns a Service. Call Start before it serves requests.
 func New(e *engine.Engine, rows *kv.Service, consumer *consume.Service) *Service {
-	return &Service{Engine: e, rows: rows, consumer: consumer, reads: readLog{current: map[source]reads{}}}
+	return &Service{
+		engine: e, state: e.State, rows: rows, consumer: consumer, reads: readLog{current: map[source]reads{}},
+	}
 }
 
 // Start notes that all records so far are of an earlier broker, which may have served reads, left
 // rows of deleted partitions behind, and registered queries.
 func (svc *Service) Start() {
-	svc.Locked(func() {
-		svc.reads.startedAt, svc.reads.lastForeign = svc.Now(), svc.State.LastTimestamp
+	svc.engine.Locked(func() {
+		svc.reads.startedAt, svc.reads.lastForeign = svc.engine.Now(), svc.state.LastTimestamp
 		svc.orphans.wanted = true
 		svc.announceSources()
 	})

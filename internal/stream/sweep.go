@@ -34,10 +34,10 @@ func discardedRows(listed state.Key) state.Key {
 // Sweep deletes the rows that a reset has discarded, and those of deleted partitions.
 func (svc *Service) Sweep() {
 	orphans := 0
-	for steps, more := 0, true; more && steps < sweepSteps && !svc.Stopping(); steps++ {
-		svc.LockedFor(engine.TaskSweep, func() {
-			svc.reads.rotate(svc.Now())
-			more = svc.Plans()
+	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Stopping(); steps++ {
+		svc.engine.LockedFor(engine.TaskSweep, func() {
+			svc.reads.rotate(svc.engine.Now())
+			more = svc.engine.Plans()
 			if more && !svc.sweepDiscarded() {
 				var deleted int
 				deleted, more = svc.walkOrphans()
@@ -49,28 +49,28 @@ func (svc *Service) Sweep() {
 		})
 	}
 	if orphans > 0 {
-		svc.Config.Log.Info("stream state of deleted partitions removed", "rows", orphans)
+		svc.engine.Config.Log.Info("stream state of deleted partitions removed", "rows", orphans)
 	}
 }
 
 // sweepDiscarded deletes some rows of the first discarded generation, and its entry with the last of
 // them. It returns false if there is none. The caller holds the lock.
 func (svc *Service) sweepDiscarded() (found bool) {
-	listed, found := first(svc.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: discardedSpace}, ""))
+	listed, found := first(svc.state.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: discardedSpace}, ""))
 	if !found {
 		return false
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	if _, all := svc.deleteRows(rec, discardedRows(listed.Key), sweepStep); all {
 		rec.Add(&state.RowGone{Key: listed.Key})
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return true
 }
 
 // deleteRows adds the deletion of at most limit rows with a prefix to a record.
 func (svc *Service) deleteRows(rec *state.Record, prefix state.Key, limit int) (deleted int, all bool) {
-	for row := range svc.State.Rows.WithPrefix(prefix, "") {
+	for row := range svc.state.Rows.WithPrefix(prefix, "") {
 		if deleted == limit {
 			return deleted, false
 		}

@@ -46,7 +46,7 @@ func (svc *Service) readBodies(job engine.TaskKind, timers []state.Timer) []stor
 		left = left[n:]
 	}
 	if failed != nil {
-		svc.LogFailure(slog.LevelError, "timers: reading payloads failed", failed)
+		svc.engine.LogFailure(slog.LevelError, "timers: reading payloads failed", failed)
 	}
 	return all
 }
@@ -76,8 +76,8 @@ func (svc *Service) withBodies(job engine.TaskKind, timers []state.Timer) iter.S
 func (svc *Service) readPartition(job engine.TaskKind, timers []*stored) (failed error) {
 	first, last := timers[0].Body, timers[len(timers)-1].Body
 	var view *store.View
-	svc.LockedFor(job, func() {
-		if p := svc.State.Partitions.Get(first.Partition); p != nil {
+	svc.engine.LockedFor(job, func() {
+		if p := svc.state.Partitions.Get(first.Partition); p != nil {
 			view = svc.store.View(p, first.Offset, int64(last.Offset-first.Offset)+1)
 		}
 	})
@@ -135,6 +135,6 @@ func unreadable(cause error) error {
 
 // unchanged reports whether the timer is still as it was. The caller holds the lock.
 func (svc *Service) unchanged(t *stored) bool {
-	now, found := svc.State.Timers.Get(t.Key)
+	now, found := svc.state.Timers.Get(t.Key)
 	return found && now == t.Timer
 }

@@ -63,7 +63,7 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 func (svc *Service) ensureJobQueues(tenant queend.ID, ops []Op) (err error) {
 	for i := 0; i < len(ops) && err == nil; i++ {
 		if op := &ops[i]; op.Jobs && !op.Cancel {
-			svc.Locked(func() { err = svc.EnsureJobQueue(tenant, op.Queue) })
+			svc.engine.Locked(func() { err = svc.engine.EnsureJobQueue(tenant, op.Queue) })
 		}
 	}
 	return err
@@ -79,10 +79,10 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 		return nil, err
 	}
 	if c.Bytes > 0 {
-		if err := svc.Allow(tenant, engine.RateWrite); err != nil {
+		if err := svc.engine.Allow(tenant, engine.RateWrite); err != nil {
 			return nil, err
 		}
-		release, err := svc.Admit(ctx, c.Bytes)
+		release, err := svc.engine.Admit(ctx, c.Bytes)
 		if err != nil {
 			return nil, err
 		}
@@ -105,10 +105,10 @@ func (svc *Service) Cancel(ctx context.Context, tenant queend.ID, queue, key str
 func (c *Call) run(ctx context.Context) ([]Result, error) {
 	var lsn queend.LSN
 	var refused error
-	err := c.svc.Plan(func() (ready bool) {
-		rec := c.svc.Begin()
+	err := c.svc.engine.Plan(func() (ready bool) {
+		rec := c.svc.engine.Begin()
 		if ready, refused = c.Plan(rec); ready && refused == nil {
-			lsn = c.svc.Commit(rec)
+			lsn = c.svc.engine.Commit(rec)
 			c.count()
 		}
 		return ready || refused != nil
@@ -116,13 +116,13 @@ func (c *Call) run(ctx context.Context) ([]Result, error) {
 	if err = cmp.Or(err, refused); err != nil {
 		return nil, err
 	}
-	return c.results, c.svc.Await(ctx, lsn)
+	return c.results, c.svc.engine.Await(ctx, lsn)
 }
 
 // Finish returns the results of a rider whose transaction has committed. They do not alias the
 // operations. The caller must not hold the lock.
 func (c *Call) Finish() []Result {
-	c.svc.Locked(c.count)
+	c.svc.engine.Locked(c.count)
 	for i := range c.results {
 		c.results[i].TxnID = bytes.Clone(c.results[i].TxnID)
 	}
@@ -164,7 +164,7 @@ func (c *Call) Plan(rec *state.Record) (ready bool, err error) {
 			c.planCancel(rec, i)
 			continue
 		}
-		id = c.svc.NextMessageID(id, rec.Timestamp)
+		id = c.svc.engine.NextMessageID(id, rec.Timestamp)
 		if err := c.planSchedule(rec, i, id); err != nil {
 			return true, err
 		}
@@ -176,14 +176,14 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	op, s, res := &c.ops[i], &c.schedules[i], &c.results[i]
 	t := c.svc.producer.TimerFor(op.delay(), rec.Timestamp)
 	t.Key, res.Status = state.Key{Tenant: c.tenant, Space: op.Queue, Name: op.Key}, Scheduled
-	old, found := c.svc.State.Timers.Get(t.Key)
+	old, found := c.svc.state.Timers.Get(t.Key)
 	if found {
 		res.Status, t.Created = Rescheduled, old.Created
-	} else if c.svc.AllowanceFor(rec) == 0 {
-		return c.svc.MemoryRefusal(op.Queue)
+	} else if c.svc.engine.AllowanceFor(rec) == 0 {
+		return c.svc.engine.MemoryRefusal(op.Queue)
 	}
 	if s.recurrence != nil {
-		now, all := rec.Timestamp+c.svc.State.Clock.Offset(), c.svc.slotsOf(s.recurrence, t.Created)
+		now, all := rec.Timestamp+c.svc.state.Clock.Offset(), c.svc.slotsOf(s.recurrence, t.Created)
 		if err := s.findFirstSlot(i, all, op.start(now)); err != nil {
 			return err
 		}
@@ -202,7 +202,7 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	if err := c.protect(i, &body); err != nil {
 		return err
 	}
-	res.MessageID, res.DeliverAt = id, c.svc.State.Clock.DeliverAt(&t)
+	res.MessageID, res.DeliverAt = id, c.svc.state.Clock.DeliverAt(&t)
 	c.svc.producer.AddTimer(rec, t, &body)
 	return nil
 }
@@ -219,13 +219,13 @@ func (c *Call) acceptOptions(i int) (produce.MessageOptions, error) {
 // protect encrypts the body of operation i if its queue requires that (T18).
 func (c *Call) protect(i int, body *produce.TimerBody) error {
 	queue := c.ops[i].Queue
-	encrypts, reason := c.svc.State.Encrypts(c.tenant, queue), ""
+	encrypts, reason := c.svc.state.Encrypts(c.tenant, queue), ""
 	switch envelope := c.schedules[i].envelope; {
 	case body.ClientEncrypted && c.inTransaction:
 		reason = "encrypted is not allowed in a transaction"
 	case body.ClientEncrypted && encrypts:
 		return engine.Reject(engine.CodeTimersBadRequest, ReasonEncryptedConflict, "timer %d: encrypted is set, but the broker encrypts the payloads of queue %q", i, queue)
-	case !encrypts || c.svc.Keys.AllowsPlaintext():
+	case !encrypts || c.svc.engine.Keys.AllowsPlaintext():
 	case envelope != nil:
 		body.Payload, body.Encrypted = envelope, true
 	default:
@@ -248,7 +248,7 @@ func (c *Call) planCancel(rec *state.Record, i int) {
 		return
 	}
 	was, known := c.loaded[t.Body]
-	if p := c.svc.State.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) && t.Body.Offset < p.End {
+	if p := c.svc.state.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) && t.Body.Offset < p.End {
 		m := p.Tail.Message(t.Body.Offset)
 		body, _ := produce.DecodeTimerBody(&m) //nolint:errcheck // a damaged timer must still be cancellable
 		was, known = cancelled{body.TxnID, body.Cron}, true
@@ -274,7 +274,7 @@ func (c *Call) Load() error {
 	}
 	for t := range c.svc.withBodies(engine.Request, c.missing) {
 		if t.err != nil {
-			c.svc.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
+			c.svc.engine.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
 		}
 		c.loaded[t.Body] = cancelled{bytes.Clone(t.body.TxnID), t.body.Cron}
 	}

@@ -11,7 +11,7 @@ import (
 // HasAny reports whether a queue, which need not exist, has timers. The caller holds the lock.
 func (svc *Service) HasAny(queue state.QueueKey) bool {
 	key, possible := keyOf(queue.Tenant, queue.Name, "")
-	return possible && svc.State.Timers.Count(key) > 0
+	return possible && svc.state.Timers.Count(key) > 0
 }
 
 // CancelFor cancels the timers of a queue that would push to a matching partition, and returns how many. Only its body
@@ -20,7 +20,7 @@ func (svc *Service) CancelFor(
 	ctx context.Context, queue state.QueueKey, matches func(partition string) bool, dryRun bool,
 ) (n int64, err error) {
 	var timers state.View[state.Timer]
-	svc.Locked(func() { timers = svc.State.Timers.Frozen() })
+	svc.engine.Locked(func() { timers = svc.state.Timers.Frozen() })
 	c := partitionCancel{svc: svc, matches: matches, dryRun: dryRun}
 	size := int64(0)
 	for t := range withPrefix(timers, Selection{Tenant: queue.Tenant, Queue: queue.Name}) {
@@ -55,11 +55,11 @@ func (c *partitionCancel) finishStep(ctx context.Context) (err error) {
 		}
 		read := c.svc.readBodies(engine.TaskOf(ctx), c.step)
 		c.step = c.step[:0]
-		c.svc.Locked(func() { err = c.cancel(read) })
+		c.svc.engine.Locked(func() { err = c.cancel(read) })
 	}
 	c.steps++
 	if err == nil && c.steps%cancelAhead == 0 {
-		err = c.svc.AwaitAll(ctx)
+		err = c.svc.engine.AwaitAll(ctx)
 	}
 	return err
 }
@@ -67,10 +67,10 @@ func (c *partitionCancel) finishStep(ctx context.Context) (err error) {
 // cancel must be called under the lock.
 func (c *partitionCancel) cancel(read []stored) error {
 	svc := c.svc
-	rec, n := svc.Begin(), 0
+	rec, n := svc.engine.Begin(), 0
 	for i := range read {
 		t := &read[i]
-		switch current, found := svc.State.Timers.Get(t.Key); {
+		switch current, found := svc.state.Timers.Get(t.Key); {
 		case !found:
 		case current.Body != t.Body:
 			c.step = append(c.step, current)
@@ -86,7 +86,7 @@ func (c *partitionCancel) cancel(read []stored) error {
 	}
 	c.cancelled += int64(n)
 	if !c.dryRun {
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		svc.counters.Cancelled += uint64(n)
 	}
 	return nil

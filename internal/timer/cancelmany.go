@@ -42,11 +42,11 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 	}
 	var timers state.View[state.Timer]
 	var end int64 // later timers are spared
-	svc.Locked(func() {
-		engine.NoteChangeTime(ctx, svc.Begin())
-		timers, end = svc.State.Timers.Frozen(), svc.State.LastTimestamp+1
+	svc.engine.Locked(func() {
+		engine.NoteChangeTime(ctx, svc.engine.Begin())
+		timers, end = svc.state.Timers.Frozen(), svc.state.LastTimestamp+1
 		if s.Before != nil {
-			end = min(end, svc.State.Clock.Cutoff(*s.Before))
+			end = min(end, svc.state.Clock.Cutoff(*s.Before))
 		}
 	})
 	var step []state.Key
@@ -64,21 +64,21 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 			res.Cancelled, step = res.Cancelled+svc.cancelCreatedBefore(step, end), step[:0]
 		}
 		if selected%(cancelStep*cancelAhead) == 0 {
-			if err := svc.AwaitAll(ctx); err != nil {
+			if err := svc.engine.AwaitAll(ctx); err != nil {
 				return Cancellation{}, err
 			}
 		}
 	}
 	if s.DryRun {
-		res = Cancellation{selected, timers.Count(queue) - selected, svc.State.Clock.Wall(end)}
+		res = Cancellation{selected, timers.Count(queue) - selected, svc.state.Clock.Wall(end)}
 		if s.Before != nil {
 			res.Before = min(res.Before, *s.Before)
 		}
 	} else {
 		res.Cancelled += svc.cancelCreatedBefore(step, end)
-		svc.Locked(func() { res.Remaining = svc.State.Timers.Count(queue) })
+		svc.engine.Locked(func() { res.Remaining = svc.state.Timers.Count(queue) })
 	}
-	return res, svc.AwaitAll(ctx)
+	return res, svc.engine.AwaitAll(ctx)
 }
 
 // withPrefix yields the timers of a selection's queue and prefix.
@@ -92,15 +92,15 @@ func withPrefix(timers state.View[state.Timer], s Selection) iter.Seq[state.Time
 // cancelCreatedBefore cancels timers in one record, and returns how many. It leaves out those that have
 // ended since they were selected, even if a new timer has taken the key.
 func (svc *Service) cancelCreatedBefore(keys []state.Key, end int64) (n int) {
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		for _, key := range keys {
-			if t, found := svc.State.Timers.Get(key); found && t.Created < end {
+			if t, found := svc.state.Timers.Get(key); found && t.Created < end {
 				rec.Add(&state.TimerGone{Key: key})
 				n++
 			}
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		svc.counters.Cancelled += uint64(n)
 	})
 	return n

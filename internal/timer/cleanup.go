@@ -17,33 +17,33 @@ const cleanupStep = 1024
 // unusedTime. The store then frees their space. The caller holds svc.firing.
 func (svc *Service) removeUnusedPartitions() {
 	var now int64
-	svc.LockedFor(engine.TaskTimers, func() { now = svc.Now() })
+	svc.engine.LockedFor(engine.TaskTimers, func() { now = svc.engine.Now() })
 	if now < svc.cleanupAt {
 		return
 	}
 	svc.cleanupAt = now + unusedTime
-	svc.LockedFor(engine.TaskTimers, svc.dropEmptyIndexes)
+	svc.engine.LockedFor(engine.TaskTimers, svc.dropEmptyIndexes)
 	svc.eachBodyPartition(engine.TaskTimers, func(partitions []*state.Partition) {
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, p := range partitions {
-			if svc.State.TimerBodies[p.ID] == 0 && p.LastPush+unusedTime <= rec.Timestamp {
+			if svc.state.TimerBodies[p.ID] == 0 && p.LastPush+unusedTime <= rec.Timestamp {
 				rec.Add(&state.PartitionGone{ID: p.ID})
 			}
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 }
 
 // eachBodyPartition calls visit under the lock, with some of the partitions of bodies at a time.
 func (svc *Service) eachBodyPartition(job engine.TaskKind, visit func([]*state.Partition)) {
 	var q *state.Queue
-	svc.LockedFor(job, func() { q = svc.State.Queue(state.DefaultTenant, state.TimersQueue) })
+	svc.engine.LockedFor(job, func() { q = svc.state.Queue(state.DefaultTenant, state.TimersQueue) })
 	if q == nil {
 		return
 	}
 	for walk, more := q.Walk(), true; more; {
-		svc.LockedFor(job, func() {
-			visit(svc.State.Partitions.GetAll(walk.Next(cleanupStep)))
+		svc.engine.LockedFor(job, func() {
+			visit(svc.state.Partitions.GetAll(walk.Next(cleanupStep)))
 			more = !walk.Done()
 		})
 	}

@@ -41,8 +41,8 @@ func (svc *Service) Compact() error {
 	svc.compacting.Lock()
 	defer svc.compacting.Unlock()
 	var now int64
-	svc.LockedFor(engine.TaskTimerCompaction, func() { now = svc.Now() })
-	if !svc.Plans() || now < svc.compactAt {
+	svc.engine.LockedFor(engine.TaskTimerCompaction, func() { now = svc.engine.Now() })
+	if !svc.engine.Plans() || now < svc.compactAt {
 		return nil
 	}
 	svc.compactAt = now + compactInterval
@@ -62,14 +62,14 @@ func (svc *Service) Compact() error {
 
 func (svc *Service) trim(vacated cuts) {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(vacated)), cleanupStep) {
-		svc.LockedFor(engine.TaskTimerCompaction, func() {
-			rec := svc.Begin()
+		svc.engine.LockedFor(engine.TaskTimerCompaction, func() {
+			rec := svc.engine.Begin()
 			for _, id := range ids {
-				if p := svc.State.Partitions.Get(id); p != nil && p.Start < vacated[id] {
+				if p := svc.state.Partitions.Get(id); p != nil && p.Start < vacated[id] {
 					rec.Add(&state.LogStart{Partition: id, Start: vacated[id]})
 				}
 			}
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 	}
 }
@@ -78,7 +78,7 @@ func (svc *Service) trim(vacated cuts) {
 func (svc *Service) forgetUnmovable() {
 	for id, t := range svc.unmovable {
 		var current state.Timer
-		svc.LockedFor(engine.TaskTimerCompaction, func() { current, _ = svc.State.Timers.Get(t.Key) })
+		svc.engine.LockedFor(engine.TaskTimerCompaction, func() { current, _ = svc.state.Timers.Get(t.Key) })
 		if current.Body == t.Body && t.retry {
 			t = svc.readBodies(engine.TaskTimerCompaction, []state.Timer{current})[0]
 			svc.unmovable[id] = t
@@ -96,10 +96,10 @@ func (svc *Service) wastefulPartitions() cuts {
 	ends := cuts{}
 	var total, tolerated int64
 	svc.eachBodyPartition(engine.TaskTimerCompaction, func(partitions []*state.Partition) {
-		tolerated = wastePerTimer * int64(svc.State.Timers.Len())
-		mayWrite := svc.DiskRefusal() == nil
+		tolerated = wastePerTimer * int64(svc.state.Timers.Len())
+		mayWrite := svc.engine.DiskRefusal() == nil
 		for _, p := range partitions {
-			used := svc.State.TimerBodies[p.ID]
+			used := svc.state.TimerBodies[p.ID]
 			if _, stuck := svc.unmovable[p.ID]; stuck || used > 0 && !mayWrite {
 				continue
 			}
@@ -118,7 +118,7 @@ func (svc *Service) wastefulPartitions() cuts {
 // is scheduled meanwhile has its body after the cut.
 func (svc *Service) vacate(at cuts) (done bool, err error) {
 	var all state.View[state.Timer]
-	svc.LockedFor(engine.TaskTimerCompaction, func() { all = svc.State.Timers.Frozen() })
+	svc.engine.LockedFor(engine.TaskTimerCompaction, func() { all = svc.state.Timers.Frozen() })
 	pacer := svc.store.NewPacer(engine.TaskTimerCompaction, store.Share, svc.store.After(compactInterval))
 	overdue := svc.store.After(overdueAfter)
 	var batch []state.Timer
@@ -131,19 +131,19 @@ func (svc *Service) vacate(at cuts) (done bool, err error) {
 		if size < stepBytes {
 			continue
 		}
-		if err := svc.moveBatch(batch, at, pacer, overdue); err != nil || svc.Stopping() {
+		if err := svc.moveBatch(batch, at, pacer, overdue); err != nil || svc.engine.Stopping() {
 			return false, err
 		}
 		batch, size = batch[:0], 0
 	}
 	err = svc.moveBatch(batch, at, pacer, overdue)
-	return err == nil && !svc.Stopping(), err
+	return err == nil && !svc.engine.Stopping(), err
 }
 
 // moveBatch reads bodies together, because they share blocks, and moves them in parts.
 func (svc *Service) moveBatch(batch []state.Timer, at cuts, pacer *store.Pacer, overdue func() bool) error {
 	left := svc.readBodies(engine.TaskTimerCompaction, batch)
-	for len(left) > 0 && !svc.Stopping() {
+	for len(left) > 0 && !svc.engine.Stopping() {
 		n := min(partTimers, len(left))
 		if overdue() {
 			n = len(left)
@@ -166,24 +166,24 @@ func (svc *Service) move(timers []stored, at cuts) error {
 	}
 	svc.firing.Lock()
 	defer svc.firing.Unlock()
-	release, err := svc.Admit(context.Background(), size)
+	release, err := svc.engine.Admit(context.Background(), size)
 	if err != nil {
 		return err
 	}
 	defer release()
 	for step := range slices.Chunk(timers, stepTimers) {
-		svc.LockedFor(engine.TaskTimerCompaction, func() { svc.moveStep(step, at) })
+		svc.engine.LockedFor(engine.TaskTimerCompaction, func() { svc.moveStep(step, at) })
 	}
-	return svc.Log.Wait(context.Background(), svc.Log.Last())
+	return svc.engine.Log.Wait(context.Background(), svc.engine.Log.Last())
 }
 
 // moveStep keeps whatever has changed in a timer since it was read, such as its attempts. The caller holds
 // the lock.
 func (svc *Service) moveStep(step []stored, at cuts) {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	for i := range step {
 		t := &step[i]
-		switch current, found := svc.State.Timers.Get(t.Key); {
+		switch current, found := svc.state.Timers.Get(t.Key); {
 		case !found || current.Body != t.Body:
 		case t.err != nil:
 			svc.unmovable[t.Body.Partition] = *t
@@ -192,5 +192,5 @@ func (svc *Service) moveStep(step []stored, at cuts) {
 			svc.producer.MoveTimer(rec, current, &t.body)
 		}
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }

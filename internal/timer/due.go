@@ -49,9 +49,9 @@ func (svc *Service) Added(firesAt int64) {
 	if firesAt >= svc.armedAt {
 		return
 	}
-	if at := min(firesAt, svc.Now()+state.Minute); at < svc.armedAt {
+	if at := min(firesAt, svc.engine.Now()+state.Minute); at < svc.armedAt {
 		svc.armedAt = at
-		svc.Schedule(at, sched.Key{Kind: svc.wheelKind})
+		svc.engine.Schedule(at, sched.Key{Kind: svc.wheelKind})
 	}
 }
 
@@ -70,12 +70,12 @@ func (svc *Service) Wake() { engine.Notify(svc.Signal) }
 func (svc *Service) Fire() error {
 	svc.firing.Lock()
 	defer svc.firing.Unlock()
-	if !svc.Plans() {
+	if !svc.engine.Plans() {
 		return nil
 	}
 	w := writes{svc: svc}
-	for !svc.Stopping() {
-		svc.NoteClockStep(engine.TaskTimers) // so that nothing fires early after a step backwards
+	for !svc.engine.Stopping() {
+		svc.engine.NoteClockStep(engine.TaskTimers) // so that nothing fires early after a step backwards
 		rewinding := svc.rewind()
 		due, size, now := svc.takeDue()
 		if len(due) == 0 && rewinding {
@@ -95,7 +95,7 @@ func (svc *Service) Fire() error {
 
 // heldBack reports whether no timer at all may fire (T19). The caller holds the lock.
 func (svc *Service) heldBack() bool {
-	return svc.State.Maintenance || svc.State.Switches.NoFiring || svc.State.Held() || svc.DiskRefusal() != nil
+	return svc.state.Maintenance || svc.state.Switches.NoFiring || svc.state.Held() || svc.engine.DiskRefusal() != nil
 }
 
 // takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and
@@ -107,15 +107,15 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 	}
 	var queues []share
 	var now int64
-	svc.LockedFor(engine.TaskTimers, func() {
-		now = svc.Now()
-		wallNow = now + svc.State.Clock.Offset()
+	svc.engine.LockedFor(engine.TaskTimers, func() {
+		now = svc.engine.Now()
+		wallNow = now + svc.state.Clock.Offset()
 		keys := svc.dueQueues(now)
 		for _, q := range keys {
 			// One timer more than fits is taken, because a duplicate needs no room.
-			room, n := svc.producer.Capacity.Room(svc.State.Queue(q.Tenant, q.Name)), int64(len(keys))
+			room, n := svc.producer.Capacity.Room(svc.state.Queue(q.Tenant, q.Name)), int64(len(keys))
 			limit := retention.Size{Messages: min(room.Messages, roundTimers/n-1) + 1, Bytes: min(room.Bytes, roundBytes/n-1) + 1}
-			queues = append(queues, share{svc.State.TimersByFiring(q), limit})
+			queues = append(queues, share{svc.state.TimersByFiring(q), limit})
 			delete(svc.full, q)
 		}
 		maps.DeleteFunc(svc.full, func(_ state.QueueKey, h hold) bool { return h.until <= now })
@@ -136,7 +136,7 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 // holds the lock.
 func (svc *Service) dueQueues(now int64) (queues []state.QueueKey) {
 	seen := map[state.QueueKey]bool{} // a queue has a first timer of each kind
-	for firesAt, t := range svc.State.FirstTimers() {
+	for firesAt, t := range svc.state.FirstTimers() {
 		switch h := svc.full[t.Queue()]; {
 		case firesAt > now:
 			svc.Added(firesAt)
@@ -167,12 +167,12 @@ type writes struct {
 // admit reserves the write budget for a round. It first waits for the earlier rounds if they are
 // large, or use the budget up.
 func (w *writes) admit(size int64) error {
-	if w.bytes >= stepBytes || !w.svc.Admission.Fits(size) {
+	if w.bytes >= stepBytes || !w.svc.engine.Admission.Fits(size) {
 		if err := w.await(); err != nil {
 			return err
 		}
 	}
-	release, err := w.svc.Admit(context.Background(), size)
+	release, err := w.svc.engine.Admit(context.Background(), size)
 	if err == nil {
 		w.bytes, w.releases = w.bytes+size, append(w.releases, release)
 	}
@@ -184,7 +184,7 @@ func (w *writes) await() error {
 	if len(w.releases) == 0 {
 		return nil
 	}
-	err := w.svc.Log.Wait(context.Background(), w.svc.Log.Last())
+	err := w.svc.engine.Log.Wait(context.Background(), w.svc.engine.Log.Last())
 	for _, release := range w.releases {
 		release()
 	}
@@ -209,5 +209,5 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 			firings = firings[n:]
 		}
 	}
-	svc.Report(engine.TaskTimers, failed)
+	svc.engine.Report(engine.TaskTimers, failed)
 }

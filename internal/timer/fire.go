@@ -67,11 +67,11 @@ func PayloadOf(b *produce.TimerBody) []byte {
 // useNewestKey encrypts a payload again while keys are being rotated. A recurring timer would otherwise
 // write messages with its old key forever. A payload that no key decrypts stays as it is.
 func (svc *Service) useNewestKey(t *stored) {
-	if t.err != nil || !t.body.Encrypted || len(svc.Config.OldEncryptionKeys) == 0 {
+	if t.err != nil || !t.body.Encrypted || len(svc.engine.Config.OldEncryptionKeys) == 0 {
 		return
 	}
-	if payload, decrypted := svc.Keys.Decrypt(t.body.Payload); decrypted {
-		t.body.Payload, t.err = svc.Keys.Encrypt(payload)
+	if payload, decrypted := svc.engine.Keys.Decrypt(t.body.Payload); decrypted {
+		t.body.Payload, t.err = svc.engine.Keys.Encrypt(payload)
 	}
 }
 
@@ -145,7 +145,7 @@ func (svc *Service) push(step []firing) (refused error) {
 // planStep commits a step, unless it is refused or the lookup must load first. The caller holds the
 // lock.
 func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes produce.Envelopes) (ready bool, refused error) {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	p := svc.producer.NewPushPlan(rec, lookup, step[0].Tenant, producerOf(&step[0].body))
 	p.Size, p.Envelopes, ready = len(step), envelopes, true
 	duplicates := 0
@@ -183,7 +183,7 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 		svc.end(rec, f)
 	}
 	p.Finish()
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	svc.producer.Capacity.MakeRoom()
 	svc.producer.CountFired(len(step) - duplicates)
 	svc.counters.Fired += uint64(len(step) - duplicates)
@@ -206,7 +206,7 @@ func (svc *Service) end(rec *state.Record, f *firing) {
 		return
 	}
 	body := f.body
-	body.ID = svc.MintID(rec.Timestamp)
+	body.ID = svc.engine.MintID(rec.Timestamp)
 	svc.producer.AddTimer(rec, state.Timer{Key: f.Key, Due: f.next, Named: true, Created: f.Created}, &body)
 }
 
@@ -216,7 +216,7 @@ const maxErrorBytes = 300
 // fail counts an attempt, and after the last one files a dead letter (T15, T16). A timer whose body is
 // unknown stays pending instead, because a dead letter without its payload could not be replayed.
 func (svc *Service) fail(f *firing, cause error) {
-	svc.LockedFor(engine.TaskTimers, func() {
+	svc.engine.LockedFor(engine.TaskTimers, func() {
 		if !svc.unchanged(f.stored) || svc.heldBack() {
 			return
 		}
@@ -224,17 +224,17 @@ func (svc *Service) fail(f *firing, cause error) {
 		t := f.Timer
 		t.Attempts++
 		t.LastError = strings.ToValidUTF8(cause.Error()[:min(len(cause.Error()), maxErrorBytes)], "")
-		if t.Attempts >= svc.Config.TimersMaxAttempts && f.err == nil {
+		if t.Attempts >= svc.engine.Config.TimersMaxAttempts && f.err == nil {
 			svc.fileDeadLetter(f, deadletter.Failure{At: queend.NoOffset, Text: t.LastError, Retries: t.Attempts, Attempts: t.Attempts})
 			return
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		t.RetryAt = rec.Timestamp + backoff(t.Attempts)
 		if t.Named {
-			t.RetryAt += svc.State.Clock.Offset()
+			t.RetryAt += svc.state.Clock.Offset()
 		}
 		rec.Add(&state.TimerSet{Timer: t})
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 }
 
@@ -252,9 +252,9 @@ func (svc *Service) fileDeadLetter(f *firing, failure deadletter.Failure) {
 			m.Payload, m.Encrypted = payload, encrypted
 		}
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	svc.deadLetters.File(rec, DeadLetterGroup, p, &deadletter.Entry{Failure: failure, Message: m})
 	svc.end(rec, f)
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	svc.counters.DeadLetters++
 }

@@ -35,7 +35,7 @@ func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key st
 		}
 		if t == nil {
 			text := fmt.Sprintf("timer %q of queue %q is not pending; it may have fired", key, queue)
-			return Fired{}, cmp.Or(svc.AwaitAll(ctx), error(engine.Refuse(engine.CodeNotFound, text)))
+			return Fired{}, cmp.Or(svc.engine.AwaitAll(ctx), error(engine.Refuse(engine.CodeNotFound, text)))
 		}
 		if fired, err := svc.fireEarly(ctx, t); !errors.Is(err, errChanged) {
 			return fired, err
@@ -45,13 +45,13 @@ func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key st
 }
 
 func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
-	release, err := svc.Admit(ctx, t.BodyBytes)
+	release, err := svc.engine.Admit(ctx, t.BodyBytes)
 	if err != nil {
 		return Fired{}, err
 	}
 	defer release()
 	var f firing
-	due := svc.State.Clock.DeliverAt(&t.Timer)
+	due := svc.state.Clock.DeliverAt(&t.Timer)
 	svc.useNewestKey(t)
 	svc.prepare(&f, t, due)
 	if t.err != nil {
@@ -78,7 +78,7 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 	if err = cmp.Or(err, refused); err != nil {
 		return Fired{}, err
 	}
-	return fired, svc.AwaitAll(ctx)
+	return fired, svc.engine.AwaitAll(ctx)
 }
 
 // checkEarlyFiring names what holds all timers back (T19). The caller holds the lock.
@@ -86,16 +86,16 @@ func (svc *Service) checkEarlyFiring(t *stored) error {
 	switch {
 	case !svc.unchanged(t):
 		return errChanged
-	case svc.State.Switches.NoFiring:
+	case svc.state.Switches.NoFiring:
 		return engine.Reject(engine.CodeTimersDisabled, "timers_fire_disabled", "an operator has switched the firing of timers off")
-	case svc.State.Held():
+	case svc.state.Held():
 		return engine.Refuse(engine.CodeMaintenance, `no timer fires after a restore until "queend maintenance -release"`)
-	case svc.State.Maintenance:
+	case svc.state.Maintenance:
 		return engine.Refuse(engine.CodeMaintenance, "no timer fires during push maintenance")
-	case svc.MemoryLevel() == engine.MemoryExhausted:
-		return svc.MemoryRefusal(t.Space)
+	case svc.engine.MemoryLevel() == engine.MemoryExhausted:
+		return svc.engine.MemoryRefusal(t.Space)
 	}
-	return svc.DiskRefusal()
+	return svc.engine.DiskRefusal()
 }
 
 // asRefusal converts the refusal of a step, if there is one, for a client.

@@ -90,7 +90,7 @@ func (svc *Service) indexTimer(t *state.Timer) {
 	if x == nil {
 		return
 	}
-	if p := svc.State.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) {
+	if p := svc.state.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) {
 		if body, err := produce.DecodeTimerBody(new(p.Tail.Message(t.Body.Offset))); err == nil {
 			x.set(t.Name, &body)
 		}
@@ -99,7 +99,7 @@ func (svc *Service) indexTimer(t *state.Timer) {
 
 // Set follows a new or replaced timer. The caller holds the lock.
 func (svc *Service) Set(t *state.Timer) {
-	svc.Added(t.FiresAt(svc.State.Clock.Offset()))
+	svc.Added(t.FiresAt(svc.state.Clock.Offset()))
 	svc.indexTimer(t)
 }
 
@@ -112,8 +112,8 @@ func (svc *Service) Removed(key state.Key) {
 
 // HasTimers reports whether a queue has any. The caller holds the lock.
 func (svc *Service) HasTimers(queue state.QueueKey) bool {
-	if prefix, ok := keyOf(queue.Tenant, queue.Name, ""); ok && svc.State.Timers.Len() > 0 {
-		for range svc.State.Timers.WithPrefix(prefix, "") {
+	if prefix, ok := keyOf(queue.Tenant, queue.Name, ""); ok && svc.state.Timers.Len() > 0 {
+		for range svc.state.Timers.WithPrefix(prefix, "") {
 			return true
 		}
 	}
@@ -144,7 +144,7 @@ func (svc *Service) indexSome(queue state.QueueKey) (complete bool, err error) {
 	defer svc.indexing.Unlock()
 	var x *jobIndex
 	var timers []state.Timer
-	svc.Locked(func() { x, timers = svc.nextToIndex(queue) })
+	svc.engine.Locked(func() { x, timers = svc.nextToIndex(queue) })
 	if len(timers) == 0 {
 		return true, nil
 	}
@@ -157,9 +157,9 @@ func (svc *Service) indexSome(queue state.QueueKey) (complete bool, err error) {
 		own.body.Partition, own.body.TxnID = t.body.Partition, bytes.Clone(t.body.TxnID)
 		read = append(read, own)
 	}
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		for _, t := range read {
-			if now, found := svc.State.Timers.Get(t.Key); found && now.Body == t.Body && t.err == nil {
+			if now, found := svc.state.Timers.Get(t.Key); found && now.Body == t.Body && t.err == nil {
 				x.set(t.Name, &t.body)
 			}
 		}
@@ -174,7 +174,7 @@ func (svc *Service) nextToIndex(queue state.QueueKey) (x *jobIndex, timers []sta
 		x = &jobIndex{hashes: map[string]uint64{}, entries: new(btree.Set[string])}
 		svc.jobs[queue] = x
 	}
-	for t := range svc.State.Timers.WithPrefix(state.Key{Tenant: queue.Tenant, Space: queue.Name}, x.after) {
+	for t := range svc.state.Timers.WithPrefix(state.Key{Tenant: queue.Tenant, Space: queue.Name}, x.after) {
 		if x.complete || len(timers) == indexStep {
 			break
 		}
@@ -200,7 +200,7 @@ func (t *Job) JobID() []byte {
 
 // Load reads the body of a timer in the rounds of a plan. The caller holds the lock.
 func (svc *Service) Load(messages *store.MessageLoader, t state.Timer) (s Job, found, ready bool) {
-	p := svc.State.Partitions.Get(t.Body.Partition)
+	p := svc.state.Partitions.Get(t.Body.Partition)
 	if p == nil {
 		return s, false, true
 	}
@@ -241,7 +241,7 @@ func (svc *Service) OfJob(
 			all = append(all, t)
 		}
 	}
-	offset := svc.State.Clock.Offset()
+	offset := svc.state.Clock.Offset()
 	slices.SortStableFunc(all, func(a, b Job) int { return cmp.Compare(a.FiresAt(offset), b.FiresAt(offset)) })
 	return all, true, ready
 }
@@ -257,14 +257,14 @@ func Cancels(annotation *state.JobAnnotation, body *produce.TimerBody) bool {
 
 // carryCancels moves the notes that cancel a timer for single groups to the message that it pushes (J6).
 func (svc *Service) carryCancels(rec *state.Record, f *firing, to func() state.Address) {
-	if svc.State.JobAnnotations.Len() == 0 {
+	if svc.state.JobAnnotations.Len() == 0 {
 		return
 	}
-	q := svc.State.Queue(f.Tenant, f.Space)
+	q := svc.state.Queue(f.Tenant, f.Space)
 	if q == nil {
 		return
 	}
-	for annotation := range svc.State.AnnotationsFrom(state.AnnotationKey{
+	for annotation := range svc.state.AnnotationsFrom(state.AnnotationKey{
 		Kind: state.TimerCancellation, Queue: q.ID, Timer: f.Name,
 	}) {
 		if annotation.Queue != q.ID || annotation.Timer != f.Name {

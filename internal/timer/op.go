@@ -81,7 +81,7 @@ func badOp(i int, format string, args ...any) error {
 
 // checkOps makes the checks that need no state but the clock.
 func (svc *Service) checkOps(ops []Op) error {
-	if limit := svc.Config.TimersMaxOps; len(ops) > limit {
+	if limit := svc.engine.Config.TimersMaxOps; len(ops) > limit {
 		return engine.Reject(engine.CodeTimersBadRequest, ReasonTooManyOps, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", limit)
 	}
 	named := make(map[[2]string]bool, len(ops))
@@ -126,7 +126,7 @@ func (svc *Service) checkOp(i int, op *Op) error {
 	}
 	delay := op.Delay
 	if op.Instant {
-		svc.Locked(func() { delay = svc.producer.Remaining(op.delay(), svc.Now()) })
+		svc.engine.Locked(func() { delay = svc.producer.Remaining(op.delay(), svc.engine.Now()) })
 	}
 	return cmp.Or(svc.producer.CheckHorizon(delay), svc.producer.CheckTimerPayload(len(op.Payload), op.Headers))
 }

@@ -25,12 +25,12 @@ func (c *Call) estimate() (size int64) {
 		switch op := &c.ops[i]; {
 		case op.Cancel:
 		case op.Zstd:
-			size += int64(c.svc.Config.TimersMaxPayloadBytes + len(op.TxnID) + len(op.Headers) + opOverhead)
+			size += int64(c.svc.engine.Config.TimersMaxPayloadBytes + len(op.TxnID) + len(op.Headers) + opOverhead)
 		default:
 			size += int64(len(op.Payload) + len(op.TxnID) + len(op.Headers) + opOverhead)
 		}
 	}
-	return min(size, c.svc.Config.EntryMaxBytes)
+	return min(size, c.svc.engine.Config.EntryMaxBytes)
 }
 
 const opOverhead = produce.MessageOverhead + produce.TimerOverhead
@@ -48,7 +48,7 @@ func (c *Call) prepare() (err error) {
 		s.body = c.bodyOf(op)
 		if op.Zstd {
 			if scratch == nil {
-				scratch = make([]byte, c.svc.Config.TimersMaxPayloadBytes)
+				scratch = make([]byte, c.svc.engine.Config.TimersMaxPayloadBytes)
 			}
 			if s.body.Payload, err = c.svc.inflate(i, op.Payload, scratch); err != nil {
 				return err
@@ -57,7 +57,7 @@ func (c *Call) prepare() (err error) {
 		if TooDeep(s.body.Payload) {
 			return badOp(i, "payload is nested too deeply: it may have %d levels of objects and arrays", MaxDepth)
 		}
-		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + produce.TimerOverhead; int64(c.size) > c.svc.Config.EntryMaxBytes {
+		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + produce.TimerOverhead; int64(c.size) > c.svc.engine.Config.EntryMaxBytes {
 			return engine.Reject(engine.CodePayloadTooLarge, ReasonCallTooLarge, "too large: the timers of one call exceed QUEEN_ENTRY_MAX_BYTES")
 		}
 		if err := c.prepareRecurrence(i); err != nil {
@@ -89,7 +89,7 @@ func (c *Call) prepareRecurrence(i int) (err error) {
 		return err
 	}
 	var now int64
-	c.svc.Locked(func() { now = c.svc.WallNow() })
+	c.svc.engine.Locked(func() { now = c.svc.engine.WallNow() })
 	return s.findFirstSlot(i, slots{recurrence: s.recurrence}, op.start(now))
 }
 
@@ -136,7 +136,7 @@ func (s *schedule) keepsDueSlot(old *state.Timer, all slots, wallNow int64) bool
 // encryptAhead saves the plan from encrypting under the lock. encrypts caches the option of each
 // queue.
 func (c *Call) encryptAhead(s *schedule, queue string, encrypts map[string]bool) {
-	if !c.svc.Keys.HasKey {
+	if !c.svc.engine.Keys.HasKey {
 		return
 	}
 	if _, known := encrypts[queue]; !known {

@@ -30,7 +30,7 @@ type Info struct {
 }
 
 func (svc *Service) info(t *stored) Info {
-	b, clock := &t.body, &svc.State.Clock
+	b, clock := &t.body, &svc.state.Clock
 	info := Info{
 		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: clock.DeliverAt(&t.Timer), TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
 		Encrypted: b.Encrypted || b.ClientEncrypted, Headers: bytes.Clone(b.Headers), Producer: producerOf(b), Cron: b.Cron, TimeZone: b.Zone,
@@ -52,7 +52,7 @@ func keyOf(tenant queend.ID, queue, name string) (key state.Key, ok bool) {
 // find returns a pending timer. The caller holds the lock.
 func (svc *Service) find(tenant queend.ID, queue, name string) (t state.Timer, found bool) {
 	if key, ok := keyOf(tenant, queue, name); ok {
-		t, found = svc.State.Timers.Get(key)
+		t, found = svc.state.Timers.Get(key)
 	}
 	return t, found
 }
@@ -64,11 +64,11 @@ func (svc *Service) Peek(ctx context.Context, tenant queend.ID, queue, key strin
 		return nil, err
 	}
 	if t == nil {
-		return nil, svc.AwaitAll(ctx)
+		return nil, svc.engine.AwaitAll(ctx)
 	}
 	info := svc.info(t)
 	info.Payload = t.body.Payload
-	return &info, svc.AwaitAll(ctx)
+	return &info, svc.engine.AwaitAll(ctx)
 }
 
 // read returns a pending timer with its body, or nil. The caller must not hold the lock.
@@ -76,7 +76,7 @@ func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 	for {
 		var timer state.Timer
 		var found bool
-		svc.Locked(func() { timer, found = svc.find(tenant, queue, key) })
+		svc.engine.Locked(func() { timer, found = svc.find(tenant, queue, key) })
 		if !found {
 			return nil, nil
 		}
@@ -84,7 +84,7 @@ func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 		if t.err == nil {
 			return t, nil
 		}
-		svc.Locked(func() { found = svc.unchanged(t) })
+		svc.engine.Locked(func() { found = svc.unchanged(t) })
 		if found {
 			return nil, t.err
 		}
@@ -94,9 +94,9 @@ func (svc *Service) read(tenant queend.ID, queue, key string) (*stored, error) {
 // Count returns how many timers of a queue have keys that begin with a prefix.
 func (svc *Service) Count(ctx context.Context, tenant queend.ID, queue, prefix string) (n int, err error) {
 	if key, ok := keyOf(tenant, queue, prefix); ok {
-		svc.Locked(func() { n = svc.State.Timers.Count(key) })
+		svc.engine.Locked(func() { n = svc.state.Timers.Count(key) })
 	}
-	return n, svc.AwaitAll(ctx)
+	return n, svc.engine.AwaitAll(ctx)
 }
 
 // QueueSummary sums up the timers of a queue, which need not exist.
@@ -118,15 +118,15 @@ func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummar
 		if !scope.Allows(queue) {
 			continue
 		}
-		svc.Locked(func() {
-			for _, next := range svc.State.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
-				n := svc.State.Timers.Count(state.Key{Tenant: tenant, Space: queue})
-				all = append(all, QueueSummary{queue, n, svc.State.Clock.DeliverAt(&next), svc.State.Encrypts(tenant, queue)})
+		svc.engine.Locked(func() {
+			for _, next := range svc.state.TimersByFiring(state.QueueKey{Tenant: tenant, Name: queue}) {
+				n := svc.state.Timers.Count(state.Key{Tenant: tenant, Space: queue})
+				all = append(all, QueueSummary{queue, n, svc.state.Clock.DeliverAt(&next), svc.state.Encrypts(tenant, queue)})
 				break
 			}
 		})
 	}
-	return all, svc.AwaitAll(ctx)
+	return all, svc.engine.AwaitAll(ctx)
 }
 
 // Decrypt replaces an encrypted payload with the one that a consumer would receive. It leaves
@@ -135,7 +135,7 @@ func (svc *Service) Decrypt(t *Info) {
 	if !t.Encrypted {
 		return
 	}
-	if payload, decrypted := svc.Keys.Decrypt(t.Payload); decrypted {
+	if payload, decrypted := svc.engine.Keys.Decrypt(t.Payload); decrypted {
 		t.Payload, t.Encrypted = payload, false
 	}
 }

@@ -56,7 +56,7 @@ func (svc *Service) Search(ctx context.Context, q Query) (page Page, err error) 
 	if page.Truncated {
 		page.NextAfter = cursors[len(page.Timers)-1]
 	}
-	return page, svc.AwaitAll(ctx)
+	return page, svc.engine.AwaitAll(ctx)
 }
 
 // Select is Search without the bodies. next is "" at the end.
@@ -111,7 +111,7 @@ func (svc *Service) candidates(q Query) (timers iter.Seq2[int64, state.Timer], e
 			svc.frozen().WithPrefix(prefix, q.After)(func(t state.Timer) bool { return yield(0, t) })
 		}, nil
 	case q.After == "":
-		svc.Locked(func() { timers = svc.State.TimersByFiring(state.QueueKey{Tenant: q.Tenant, Name: q.Queue}) })
+		svc.engine.Locked(func() { timers = svc.state.TimersByFiring(state.QueueKey{Tenant: q.Tenant, Name: q.Queue}) })
 		return timers, nil
 	}
 	number, name, cut := strings.Cut(q.After, ":")
@@ -120,12 +120,12 @@ func (svc *Service) candidates(q Query) (timers iter.Seq2[int64, state.Timer], e
 	if !cut || err != nil || !possible {
 		return nil, engine.Refuse(engine.CodeBadRequest, "after is not the nextAfter of a page with sort=due")
 	}
-	svc.Locked(func() { timers = svc.State.TimersAfter(last, firesAt) })
+	svc.engine.Locked(func() { timers = svc.state.TimersAfter(last, firesAt) })
 	return timers, nil
 }
 
 // frozen returns the timers as they are now. The caller must not hold the lock.
 func (svc *Service) frozen() (timers state.View[state.Timer]) {
-	svc.Locked(func() { timers = svc.State.Timers.Frozen() })
+	svc.engine.Locked(func() { timers = svc.state.Timers.Frozen() })
 	return timers
 }

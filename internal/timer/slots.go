@@ -17,7 +17,7 @@ type slots struct {
 }
 
 func (svc *Service) slotsOf(r *recurrence, created int64) slots {
-	return slots{r, &svc.State.Clock, created, svc.State.Clock.Shown(created)}
+	return slots{r, &svc.state.Clock, created, svc.state.Clock.Shown(created)}
 }
 
 // passedIn returns the index of a span in which a slot has had its turn, or -1. Every span but the first
@@ -61,7 +61,7 @@ func (s slots) current(due, now int64) (slot int64, fires bool) {
 func (svc *Service) passOver(firings []firing) []firing {
 	return slices.DeleteFunc(firings, func(f firing) bool {
 		if f.idle {
-			svc.LockedFor(engine.TaskTimers, func() { svc.moveTo(f.stored, f.next) })
+			svc.engine.LockedFor(engine.TaskTimers, func() { svc.moveTo(f.stored, f.next) })
 		}
 		return f.idle
 	})
@@ -86,12 +86,12 @@ func (svc *Service) rewind() (more bool) {
 	var candidates []state.Timer
 	var now int64
 	var stepped bool
-	svc.LockedFor(engine.TaskTimers, func() {
-		if svc.rewindFrom == nil && svc.rewindAt != 0 && svc.Now() >= svc.rewindAt {
+	svc.engine.LockedFor(engine.TaskTimers, func() {
+		if svc.rewindFrom == nil && svc.rewindAt != 0 && svc.engine.Now() >= svc.rewindAt {
 			svc.rewindFrom, svc.rewindAt = &state.Key{}, 0
 		}
 		if stepped = svc.rewindFrom != nil; stepped {
-			now = svc.WallNow()
+			now = svc.engine.WallNow()
 			candidates, svc.rewindFrom = svc.rewindable(*svc.rewindFrom, now)
 		}
 		more = svc.rewindFrom != nil
@@ -99,23 +99,23 @@ func (svc *Service) rewind() (more bool) {
 	failed := stepped && svc.rewindAt != 0 // an earlier step failed, so the pause restarts after this one
 	for t := range svc.withBodies(engine.TaskTimers, candidates) {
 		if slot, earlier := svc.earlierSlot(t, now); earlier {
-			svc.LockedFor(engine.TaskTimers, func() { svc.moveTo(t, slot) })
+			svc.engine.LockedFor(engine.TaskTimers, func() { svc.moveTo(t, slot) })
 		}
 		failed = failed || t.retry
 	}
 	if failed {
-		svc.LockedFor(engine.TaskTimers, func() { svc.rewindAt = svc.Now() + rewindRetry })
+		svc.engine.LockedFor(engine.TaskTimers, func() { svc.rewindAt = svc.engine.Now() + rewindRetry })
 	}
 	return more
 }
 
 // rewindable returns the timers from a key on that may be recurring, and the key at which to continue.
 func (svc *Service) rewindable(from state.Key, now int64) (timers []state.Timer, next *state.Key) {
-	if !slices.ContainsFunc(svc.State.Clock.Shown(0), func(shown state.Span) bool { return shown.End > now }) {
+	if !slices.ContainsFunc(svc.state.Clock.Shown(0), func(shown state.Span) bool { return shown.End > now }) {
 		return nil, nil
 	}
 	examined := 0
-	for t := range svc.State.Timers.From(from) {
+	for t := range svc.state.Timers.From(from) {
 		if examined++; examined > rewindStep {
 			return timers, &t.Key
 		}
@@ -137,7 +137,7 @@ func (svc *Service) earlierSlot(t *stored, now int64) (slot int64, earlier bool)
 		return 0, false
 	}
 	all := svc.slotsOf(r, t.Created)
-	if usual, _ := all.after(svc.State.Clock.Wall(t.body.Time)); t.Due > usual {
+	if usual, _ := all.after(svc.state.Clock.Wall(t.body.Time)); t.Due > usual {
 		return 0, false
 	}
 	slot, ok := all.after(now)
@@ -146,9 +146,9 @@ func (svc *Service) earlierSlot(t *stored, now int64) (slot int64, earlier bool)
 
 func (svc *Service) moveTo(t *stored, slot int64) {
 	if svc.unchanged(t) {
-		rec, moved := svc.Begin(), t.Timer
+		rec, moved := svc.engine.Begin(), t.Timer
 		moved.Due = slot
 		rec.Add(&state.TimerSet{Timer: moved})
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	}
 }

@@ -13,7 +13,8 @@ import (
 
 // Service runs the timers of all tenants. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	producer    *produce.Service
 	deadLetters *deadletter.Service
@@ -45,7 +46,7 @@ type Service struct {
 // New returns a Service. Call Restore after recovery.
 func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
-		Engine: e, store: st, producer: producer, deadLetters: deadLetters,
+		engine: e, state: e.State, store: st, producer: producer, deadLetters: deadLetters,
 		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
 		unmovable: map[queend.PartitionID]stored{}, jobs: map[state.QueueKey]*jobIndex{},
 	}
@@ -76,11 +77,11 @@ type Stats struct {
 
 // Stats takes constant time.
 func (svc *Service) Stats() (s Stats) {
-	svc.Locked(func() {
-		s.Pending, s.Counters = svc.State.Timers.Len(), svc.counters
+	svc.engine.Locked(func() {
+		s.Pending, s.Counters = svc.state.Timers.Len(), svc.counters
 		s.Scheduled += svc.producer.DelayedItems
-		for firesAt, t := range svc.State.FirstTimers() {
-			s.Lateness = max(svc.Now()-max(firesAt, t.Created), 0)
+		for firesAt, t := range svc.state.FirstTimers() {
+			s.Lateness = max(svc.engine.Now()-max(firesAt, t.Created), 0)
 			break
 		}
 	})

@@ -18,9 +18,10 @@ import (
 
 // KeyChecker checks the keys of a broker that starts.
 type KeyChecker struct {
-	*engine.Engine
-	store *store.Store
-	scan  KeyScan
+	engine *engine.Engine
+	state  *state.State
+	store  *store.Store
+	scan   KeyScan
 
 	cold    []stretch // what has yet to be read of the sample of offloaded messages
 	retryAt int64     // a value of Config.Now
@@ -36,7 +37,7 @@ const advice = `run "queend key check" before you destroy a key`
 
 // NewKeyChecker returns a KeyChecker.
 func NewKeyChecker(e *engine.Engine, st *store.Store) *KeyChecker {
-	svc := &KeyChecker{Engine: e, store: st}
+	svc := &KeyChecker{engine: e, state: e.State, store: st}
 	svc.scan = KeyScan{State: e.State, Keys: e.Keys, Open: st.ReadIfLocal}
 	return svc
 }
@@ -48,25 +49,26 @@ func (svc *KeyChecker) Check() error {
 	s.sampleRows()
 	if svc.usesEncryption() { // any other broker starts without these reads
 		svc.checkFiles()
-		if svc.Keys.AllowsPlaintext() {
-			svc.Config.Log.Warn("some queues have encryptionEnabled, but there is no QUEEN_ENCRYPTION_KEY, " +
+		if svc.engine.Keys.AllowsPlaintext() {
+			svc.engine.Config.Log.Warn("some queues have encryptionEnabled, but there is no QUEEN_ENCRYPTION_KEY, " +
 				"so their new payloads are stored as plaintext")
 		}
 	}
-	if missing := s.report.Missing; missing.Count > 0 && svc.Config.EncryptionRequired {
-		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", svc.Keys.KeyError(), missing.First)
+	if missing := s.report.Missing; missing.Count > 0 && svc.engine.Config.EncryptionRequired {
+		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", svc.engine.Keys.KeyError(),
+			missing.First)
 	}
 	svc.logFindings()
 	return nil
 }
 
 func (svc *KeyChecker) usesEncryption() bool {
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if q.Options.EncryptionEnabled {
 			return true
 		}
 	}
-	return svc.Keys.HasKey
+	return svc.engine.Keys.HasKey
 }
 
 // checkFiles takes the samples, and then reads as much of the rest as a start has time for.
@@ -85,17 +87,19 @@ func (svc *KeyChecker) checkFiles() {
 	}
 	svc.cold = slices.Concat(s.chooseCold(true), s.chooseCold(false))
 	if s.spent() || len(svc.cold) > 0 {
-		svc.Config.Log.Info("the encryption keys are checked against only a sample of the stored data; " + advice)
+		svc.engine.Config.Log.Info("the encryption keys are checked against only a sample of the stored data; " +
+			advice)
 	}
-	if svc.Replica == nil { // a member must not wait for the bucket, because it also starts anew when it loses the lead
+	// A member must not wait for the bucket, because it also starts anew when it loses the lead.
+	if svc.engine.Replica == nil {
 		svc.readCold(startWait)
 	}
 }
 
 // FinishIfDue reads the offloaded messages that the start could not wait for.
 func (svc *KeyChecker) FinishIfDue() error {
-	if len(svc.cold) > 0 && svc.Config.Now() >= svc.retryAt {
-		svc.retryAt = svc.Config.Now() + state.Minute
+	if len(svc.cold) > 0 && svc.engine.Config.Now() >= svc.retryAt {
+		svc.retryAt = svc.engine.Config.Now() + state.Minute
 		svc.scan.begin(sampleBytes)
 		svc.readCold(backgroundWait)
 		svc.logFindings()
@@ -106,20 +110,20 @@ func (svc *KeyChecker) FinishIfDue() error {
 func (svc *KeyChecker) logFindings() {
 	r := &svc.scan.report
 	if r.Missing.Count > 0 {
-		svc.Keys.NoteUndecryptable(r.Missing.First)
+		svc.engine.Keys.NoteUndecryptable(r.Missing.First)
 	}
 	if r.Doubtful.Count > 0 {
-		svc.Config.Log.Warn("no encryption key decrypts a stored value; "+advice, "found", r.Doubtful.First)
+		svc.engine.Config.Log.Warn("no encryption key decrypts a stored value; "+advice, "found", r.Doubtful.First)
 	}
-	if r.Unread.Count > 0 && svc.Background.Err() == nil {
-		svc.Config.Log.Warn("stored data could not be read to check the encryption key; "+advice,
+	if r.Unread.Count > 0 && svc.engine.Background.Err() == nil {
+		svc.engine.Config.Log.Warn("stored data could not be read to check the encryption key; "+advice,
 			"error", r.Unread.First)
 	}
 }
 
 // readCold examines the beginning of each stretch in cold, and keeps those for which the bucket has failed.
 func (svc *KeyChecker) readCold(wait time.Duration) {
-	ctx, cancel := context.WithTimeout(engine.WithTask(svc.Background, engine.TaskKeyCheck), wait)
+	ctx, cancel := context.WithTimeout(engine.WithTask(svc.engine.Background, engine.TaskKeyCheck), wait)
 	defer cancel()
 	sample := svc.cold
 	messages, errs := make([][]segment.Message, len(sample)), make([]error, len(sample))
@@ -131,7 +135,7 @@ func (svc *KeyChecker) readCold(wait time.Duration) {
 	svc.cold = nil
 	for i, x := range sample {
 		for k := range messages[i] {
-			svc.LockedFor(engine.TaskKeyCheck, func() { svc.scan.message(x.partition, &messages[i][k]) })
+			svc.engine.LockedFor(engine.TaskKeyCheck, func() { svc.scan.message(x.partition, &messages[i][k]) })
 		}
 		svc.scan.noteUnread(errs[i])
 		lost := store.IsDamage(errs[i]) || errors.Is(errs[i], objstore.ErrNotFound)
@@ -148,15 +152,15 @@ func (svc *KeyChecker) fetch(ctx context.Context, x *stretch) (messages []segmen
 		return err
 	}
 	var o state.ObjectInfo
-	svc.LockedFor(engine.TaskKeyCheck, func() {
-		if found := svc.State.Objects.Get(x.run.File); found != nil {
+	svc.engine.LockedFor(engine.TaskKeyCheck, func() {
+		if found := svc.state.Objects.Get(x.run.File); found != nil {
 			o = found.ObjectInfo
 		}
 	})
 	if !svc.store.Files.InBucket(x.run.File) {
 		err = svc.store.ReadIfLocal(x.run.File, read)
-	} else if o.Number != 0 && svc.Bucket != nil {
-		err = store.ReadAsObject(objectReader{ctx, svc.Bucket, store.ObjectKey(&o)}, o.Bytes, &o, read)
+	} else if o.Number != 0 && svc.engine.Bucket != nil {
+		err = store.ReadAsObject(objectReader{ctx, svc.engine.Bucket, store.ObjectKey(&o)}, o.Bytes, &o, read)
 	}
 	return messages, err
 }

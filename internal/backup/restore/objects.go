@@ -64,7 +64,7 @@ func (r *restorer) ownObjects(ctx context.Context, rebuild *store.Rebuild, route
 		return err
 	}
 	owner.Origin = at
-	r.objects = Objects{Timeline: rebuild.MintID(owner.Began.UnixMicro())}
+	r.objects = Objects{Timeline: rebuild.Engine.MintID(owner.Began.UnixMicro())}
 	begin := r.copyObjects
 	if r.TakeOver {
 		begin = r.adoptObjects
@@ -85,7 +85,7 @@ func (r *restorer) newOwner(rebuild *store.Rebuild) (owner timeline.Owner, err e
 	if owner.Directory, err = filepath.Abs(cmp.Or(r.Home, r.Dir)); err != nil {
 		return owner, err
 	}
-	owner.ID, err = (&datadir.Dir{Path: r.Dir}).Owner(func() queend.ID { return rebuild.MintID(owner.Began.UnixMicro()) })
+	owner.ID, err = (&datadir.Dir{Path: r.Dir}).Owner(func() queend.ID { return rebuild.Engine.MintID(owner.Began.UnixMicro()) })
 	return owner, err
 }
 
@@ -149,7 +149,7 @@ func (r *restorer) adoptObjects(ctx context.Context, rebuild *store.Rebuild, own
 	if err := r.addTimeline(rebuild, owner); err != nil {
 		return err
 	}
-	lineage, err := backup.ReadLineage(rebuild.State)
+	lineage, err := backup.ReadLineage(rebuild.Engine.State)
 	if err != nil {
 		return err
 	}
@@ -199,10 +199,10 @@ func (r *restorer) countUnreadable(ctx context.Context, objects []state.ObjectIn
 }
 
 func (r *restorer) addTimeline(rebuild *store.Rebuild, owner *timeline.Owner) error {
-	rec := state.NewRecord(rebuild.State.LastTimestamp)
+	rec := state.NewRecord(rebuild.Engine.State.LastTimestamp)
 	t := backup.NewTimeline{ID: r.objects.Timeline, Owner: owner.ID, Adopts: r.TakeOver}
 	t.Origin, t.Since = owner.Origin, owner.Origin.LSN+1
-	if err := backup.AddTimeline(rebuild.State, rec, t); err != nil {
+	if err := backup.AddTimeline(rebuild.Engine.State, rec, t); err != nil {
 		return err
 	}
 	return rebuild.Add(rec)
@@ -212,7 +212,7 @@ func (r *restorer) addTimeline(rebuild *store.Rebuild, owner *timeline.Owner) er
 // would keep the source from deleting them.
 func forgetUnused(rebuild *store.Rebuild) error {
 	var unused []queend.FileID
-	for o := range rebuild.State.Objects.All() {
+	for o := range rebuild.Engine.State.Objects.All() {
 		if o.Runs == 0 {
 			unused = append(unused, o.Number)
 		}
@@ -223,7 +223,7 @@ func forgetUnused(rebuild *store.Rebuild) error {
 // applyEach applies an event for each item.
 func applyEach[T any](rebuild *store.Rebuild, items []T, event func(T) state.Event) error {
 	for some := range slices.Chunk(items, eventsPerRecord) {
-		rec := state.NewRecord(rebuild.State.LastTimestamp)
+		rec := state.NewRecord(rebuild.Engine.State.LastTimestamp)
 		for _, item := range some {
 			rec.Add(event(item))
 		}

@@ -26,7 +26,7 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, route *ro
 	}
 	if res.Time = reached(rebuild); errors.Is(err, timeline.ErrDamaged) || errors.Is(err, errGap) || errors.Is(err, datadir.ErrDamaged) {
 		unreachable := &Unreachable{Cause: err}
-		if rebuild.Log.Last() != 0 { // the empty base is no moment
+		if rebuild.Engine.Log.Last() != 0 { // the empty base is no moment
 			unreachable.Last = res.Time
 		}
 		err = unreachable
@@ -35,7 +35,7 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, route *ro
 		res.LSN, res.Digest, err = rebuild.Digest(ctx)
 	}
 	if err == nil {
-		if pending, _ := rebuild.State.SpoolPartitions(); pending != nil {
+		if pending, _ := rebuild.Engine.State.SpoolPartitions(); pending != nil {
 			res.Spooled = int64(pending.Retained())
 		}
 		err = r.leave(ctx, rebuild, route, r.origin(&res))
@@ -54,12 +54,12 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, route *ro
 
 // leave adds the records with which the restored state leaves its source. The first one says where (OS35).
 func (r *restorer) leave(ctx context.Context, rebuild *store.Rebuild, route *route, at timeline.Origin) error {
-	rec := state.NewRecord(rebuild.State.LastTimestamp)
-	if err := backup.Leave(rebuild.State, rec, at); err != nil {
+	rec := state.NewRecord(rebuild.Engine.State.LastTimestamp)
+	if err := backup.Leave(rebuild.Engine.State, rec, at); err != nil {
 		return err
 	}
 	if !r.Resume {
-		rebuild.State.SetHiddenRow(rec, state.HoldRow, "true")
+		rebuild.Engine.State.SetHiddenRow(rec, state.HoldRow, "true")
 	}
 	if err := rebuild.Add(rec); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (r *restorer) leave(ctx context.Context, rebuild *store.Rebuild, route *rou
 
 // reached returns the time of the last record that has been applied.
 func reached(rebuild *store.Rebuild) time.Time {
-	return instant(rebuild.State.Clock.Wall(rebuild.State.LastTimestamp))
+	return instant(rebuild.Engine.State.Clock.Wall(rebuild.Engine.State.LastTimestamp))
 }
 
 // applyLog applies the records of a leg up to the moment, and reports whether the leg has ended before a later one. It
@@ -80,7 +80,7 @@ func (r *restorer) applyLog(ctx context.Context, rebuild *store.Rebuild, l *leg)
 		return cmp.Compare(e.Key, key)
 	})
 	for read := range readAhead(ctx, r.timeline(l.Timeline), l.logs[first:]) {
-		switch last := rebuild.Log.Last(); {
+		switch last := rebuild.Engine.Log.Last(); {
 		case l.endsAt(last):
 			return true, nil
 		case reached(rebuild).Equal(r.To):
@@ -106,7 +106,7 @@ func (r *restorer) applyLog(ctx context.Context, rebuild *store.Rebuild, l *leg)
 	if l.next == nil && len(l.bases) > 0 {
 		known = l.bases[len(l.bases)-1].LSN
 	}
-	if last := rebuild.Log.Last(); last < known { // the log once went further
+	if last := rebuild.Engine.Log.Last(); last < known { // the log once went further
 		if reached(rebuild).Equal(r.To) {
 			return false, nil
 		}
@@ -121,22 +121,22 @@ func errMissing(lsn queend.LSN) error {
 
 // applyObject applies the new records of an object, and reports whether it has found one after the moment.
 func (r *restorer) applyObject(rebuild *store.Rebuild, l *leg, object *timeline.Log) (done bool, err error) {
-	if object.Last <= rebuild.Log.Last() {
+	if object.Last <= rebuild.Engine.Log.Last() {
 		return false, nil
 	}
 	records, err := object.Records()
 	if err != nil {
 		return false, err
 	}
-	for _, rec := range records[rebuild.Log.Last()+1-object.First:] {
-		if l.endsAt(rebuild.Log.Last()) {
+	for _, rec := range records[rebuild.Engine.Log.Last()+1-object.First:] {
+		if l.endsAt(rebuild.Engine.Log.Last()) {
 			break
 		}
 		timestamp, err := state.RecordTimestamp(rec)
 		if err != nil {
 			return false, fmt.Errorf("%w: %w", timeline.ErrDamaged, err)
 		}
-		if !r.To.IsZero() && rebuild.State.Clock.Wall(timestamp) > r.To.UnixMicro() {
+		if !r.To.IsZero() && rebuild.Engine.State.Clock.Wall(timestamp) > r.To.UnixMicro() {
 			return true, nil
 		}
 		// Without the copy, one message in a tail would keep the whole object in memory.

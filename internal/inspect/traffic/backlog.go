@@ -44,7 +44,7 @@ func WantsBacklog(q *state.Queue, now int64) bool {
 // NoteBacklog records a sample that was begun when Queue.Changes had the given value. It goes into
 // the bucket of the traffic that led to it, so that a queue does not seem active for a minute more.
 func (r *Recorder) NoteBacklog(q *state.Queue, changes uint64, messages int64) {
-	d, now := Of(q), r.Now()
+	d, now := Of(q), r.engine.Now()
 	same := d.backlog == messages+1
 	d.sampled, d.backlog = changes, messages+1
 	sample := TrafficPoint{At: now - now%state.Minute, backlog: d.backlog}

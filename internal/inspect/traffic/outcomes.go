@@ -92,8 +92,8 @@ type QueueWork struct {
 
 // AllWork returns the counts of the queues that have any, for all tenants.
 func (r *Recorder) AllWork() (all []QueueWork) {
-	r.Locked(func() {
-		for _, q := range r.State.Queues {
+	r.engine.Locked(func() {
+		for _, q := range r.state.Queues {
 			if d, counted := q.Local.(*Queue); counted && d.work != nil {
 				all = append(all, QueueWork{q.Tenant, q.Name, *d.work})
 			}

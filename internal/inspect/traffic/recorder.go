@@ -10,7 +10,8 @@ import (
 
 // Recorder counts traffic by queue and minute. The state lock guards all but Meters.
 type Recorder struct {
-	*engine.Engine
+	engine *engine.Engine
+	state  *state.State
 
 	Meters       Meters
 	Unsaved      []*state.Queue // queues with counts that are not in the history yet
@@ -18,7 +19,7 @@ type Recorder struct {
 }
 
 func New(e *engine.Engine) *Recorder {
-	return &Recorder{Engine: e}
+	return &Recorder{engine: e, state: e.State}
 }
 
 // MinutesKept is the least number of active minutes that a queue keeps in memory.
@@ -51,7 +52,7 @@ func Of(q *state.Queue) *Queue {
 
 // Record counts traffic of a queue.
 func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
-	if q.IsInternal() || !r.Plans() { // a follower counts nothing; a new leader loads the history
+	if q.IsInternal() || !r.engine.Plans() { // a follower counts nothing; a new leader loads the history
 		return
 	}
 	minute := now - now%state.Minute
@@ -66,7 +67,7 @@ func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
 
 // unsavedAt returns the bucket of a minute that the history will get, or nil if none is kept.
 func (r *Recorder) unsavedAt(q *state.Queue, minute int64) *TrafficPoint {
-	if r.Config.HistoryDays <= 0 {
+	if r.engine.Config.HistoryDays <= 0 {
 		return nil
 	}
 	d := Of(q)
@@ -93,7 +94,7 @@ func (r *Recorder) NotePush(p *state.Partition, n int) {
 // NotePartition counts a created or deleted partition.
 func (r *Recorder) NotePartition(p *state.Partition, t Traffic) {
 	if p.Listed {
-		r.Record(p.Queue, r.Now(), &t)
+		r.Record(p.Queue, r.engine.Now(), &t)
 	}
 }
 
@@ -107,11 +108,11 @@ func (r *Recorder) NoteRemoved(p *state.Partition, from queend.Offset) {
 	l := state.RetentionOf(o)
 	switch {
 	case l.Completed > 0 && (l.Any == 0 || l.Completed < l.Any):
-		r.Record(p.Queue, r.Now(), &Traffic{CompletedMessages: n})
+		r.Record(p.Queue, r.engine.Now(), &Traffic{CompletedMessages: n})
 	case l.Any == o.MaxWaitTimeSeconds*state.Second:
-		r.Record(p.Queue, r.Now(), &Traffic{EvictedMessages: n})
+		r.Record(p.Queue, r.engine.Now(), &Traffic{EvictedMessages: n})
 	default:
-		r.Record(p.Queue, r.Now(), &Traffic{RetentionMessages: n})
+		r.Record(p.Queue, r.engine.Now(), &Traffic{RetentionMessages: n})
 	}
 }
 
@@ -121,7 +122,7 @@ func (r *Recorder) TakeUnsaved(until int64) (points []QueuePoint) {
 		d := Of(q)
 		n := 0
 		for n < len(d.unsaved) && d.unsaved[n].At < until {
-			if r.State.Queues[q.ID] == q {
+			if r.state.Queues[q.ID] == q {
 				points = append(points, QueuePoint{q.ID, d.unsaved[n]})
 			}
 			n++
@@ -137,10 +138,10 @@ func (r *Recorder) TakeUnsaved(until int64) (points []QueuePoint) {
 
 // MemoryStart returns the time from which memory has every minute. The caller holds the lock.
 func (r *Recorder) MemoryStart() int64 {
-	if r.Config.HistoryDays <= 0 {
+	if r.engine.Config.HistoryDays <= 0 {
 		return state.BeforeAll
 	}
-	now := r.Now()
+	now := r.engine.Now()
 	return max(r.CompleteFrom, now-now%state.Minute-MinutesKept*state.Minute)
 }
 
@@ -149,8 +150,8 @@ const rateSpan = 5 * state.Minute
 // Rates returns a queue's pushed and consumed messages per second over rateSpan.
 func (r *Recorder) Rates(q *state.Queue) (ingested, processed float64) {
 	span := rateSpan // extended back to a whole minute
-	r.Locked(func() {
-		from := r.Now() - rateSpan
+	r.engine.Locked(func() {
+		from := r.engine.Now() - rateSpan
 		span += from % state.Minute
 		for _, p := range Since(Of(q).Minutes, from-from%state.Minute) {
 			ingested += float64(p.PushMessages)

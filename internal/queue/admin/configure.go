@@ -51,7 +51,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 	var lsn queend.LSN
 	var refused error
 	var switched *state.Queue
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		ev, before, err := svc.planConfigure(&c)
 		if err != nil {
 			refused = err
@@ -60,7 +60,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 		if !c.DryRun {
 			svc.addConfigured(ev, before)
 		}
-		lsn = svc.Commit(ev.rec)
+		lsn = svc.engine.Commit(ev.rec)
 		switched = svc.switchedSince(before)
 		out = svc.configureResult(&c, ev, before)
 	})
@@ -70,7 +70,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 	if switched != nil {
 		return out, svc.convertCursors(ctx, switched)
 	}
-	return out, svc.Await(ctx, lsn)
+	return out, svc.engine.Await(ctx, lsn)
 }
 
 // plannedConfigure is the queue as it will be.
@@ -87,25 +87,25 @@ func (svc *Service) addConfigured(ev *plannedConfigure, before *state.QueueSet) 
 	}
 	ev.rec.Add(ev.set)
 	if ev.isNew || ev.set.Namespace != before.Namespace || ev.set.Task != before.Task {
-		svc.AddLabelGroups(ev.rec, ev.set)
+		svc.engine.AddLabelGroups(ev.rec, ev.set)
 	}
 	svc.endDelays(ev.rec, before, ev.set)
 	if !ev.isNew {
-		outcome.FollowOptions(svc.Engine, ev.rec, svc.State.Queues[ev.set.ID], &ev.set.Options)
+		outcome.FollowOptions(svc.engine, ev.rec, svc.state.Queues[ev.set.ID], &ev.set.Options)
 	}
 }
 
 // planConfigure returns the queue after and before the request.
 func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.QueueSet, error) {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	ev := &plannedConfigure{rec: rec}
-	if q := svc.State.Queue(c.Tenant, c.Queue); q != nil {
+	if q := svc.state.Queue(c.Tenant, c.Queue); q != nil {
 		ev.set = q.Event()
 	} else {
 		ev.isNew = true
-		ev.set = svc.AddQueue(rec, c.Tenant, c.Queue)
+		ev.set = svc.engine.AddQueue(rec, c.Tenant, c.Queue)
 		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
-		ev.set.Options.EncryptionEnabled = svc.State.Encrypts(c.Tenant, c.Queue) // a merge keeps that (T27)
+		ev.set.Options.EncryptionEnabled = svc.state.Encrypts(c.Tenant, c.Queue) // a merge keeps that (T27)
 	}
 	before := *ev.set
 	ev.set.Implicit = false
@@ -123,7 +123,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		}
 	}
 	asksForEncryption := c.sends("encryptionEnabled") && ev.set.Options.EncryptionEnabled
-	if asksForEncryption && c.RequireKey && !svc.Keys.HasKey {
+	if asksForEncryption && c.RequireKey && !svc.engine.Keys.HasKey {
 		return nil, nil, engine.Refuse(engine.CodeBadRequest,
 			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
@@ -132,13 +132,13 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.set.Options.Parallel && !before.Options.Parallel && !sendsAckMode { // running leases keep their acks (P11)
 		ev.set.Options.AckIndividually = before.Options.AckIndividually
 	}
-	if err := checkDelivery(svc.State.Queues[ev.set.ID], ev.set); err != nil {
+	if err := checkDelivery(svc.state.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
-	if ev.isNew && svc.GrowthAllowance() == 0 {
-		return nil, nil, svc.MemoryRefusal(c.Queue)
+	if ev.isNew && svc.engine.GrowthAllowance() == 0 {
+		return nil, nil, svc.engine.MemoryRefusal(c.Queue)
 	}
-	return ev, &before, svc.CheckQueueSet(ev.set)
+	return ev, &before, svc.engine.CheckQueueSet(ev.set)
 }
 
 // presetOf returns the settings of Configure.Preset (P10).

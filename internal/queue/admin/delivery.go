@@ -48,7 +48,7 @@ func hasFinishedOutOfOrder(g *state.Group) bool {
 
 // switchedSince returns a queue if it has become parallel since it had some options. The caller holds the lock.
 func (svc *Service) switchedSince(before *state.QueueSet) *state.Queue {
-	if q := svc.State.Queues[before.ID]; q != nil && q.Options.Parallel && !before.Options.Parallel {
+	if q := svc.state.Queues[before.ID]; q != nil && q.Options.Parallel && !before.Options.Parallel {
 		return q
 	}
 	return nil
@@ -61,27 +61,27 @@ func (svc *Service) convertCursors(ctx context.Context, q *state.Queue) error {
 		if !p.HoldsJobs() {
 			return true
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for cur := range p.Cursors.All() {
-			if g := svc.State.Groups[cur.Group]; g != nil && cur.Unconverted(p) {
+			if g := svc.state.Groups[cur.Group]; g != nil && cur.Unconverted(p) {
 				state.ConvertToJobs(rec, p, g, cur)
 			}
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		return true
 	}
 	if err := svc.scanner.Partitions(context.WithoutCancel(ctx), q, store.Page{}, convert, nil); err != nil {
 		return err
 	}
-	return svc.AwaitAll(ctx)
+	return svc.engine.AwaitAll(ctx)
 }
 
 // MigrateSpreadQueues makes the spread queues of earlier versions parallel, or ordered if they cannot be that (P11).
 // Their pops convert the cursors.
 func (svc *Service) MigrateSpreadQueues() {
-	svc.Locked(func() {
-		for _, id := range slices.Sorted(maps.Keys(svc.State.Queues)) { // a simulation needs a fixed order
-			q := svc.State.Queues[id]
+	svc.engine.Locked(func() {
+		for _, id := range slices.Sorted(maps.Keys(svc.state.Queues)) { // a simulation needs a fixed order
+			q := svc.state.Queues[id]
 			if !q.Options.Spreads() {
 				continue
 			}
@@ -89,9 +89,9 @@ func (svc *Service) MigrateSpreadQueues() {
 			set.Options.Parallel = true
 			set.Options.Parallel = checkDelivery(q, set) == nil
 			set.Options.KeepSpread(&q.Options)
-			rec := svc.Begin()
+			rec := svc.engine.Begin()
 			rec.Add(set)
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 	})
 }

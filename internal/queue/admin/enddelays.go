@@ -18,18 +18,18 @@ func (svc *Service) endsDelays(before, after *state.QueueSet) bool {
 	if is.RedeliveryDelayMS != 0 {
 		return false
 	}
-	return was.RedeliveryDelayMS != 0 || svc.Config.APIDefaults >= 2 && was.RetryDelay != 0 && is.RetryDelay == 0
+	return was.RedeliveryDelayMS != 0 || svc.engine.Config.APIDefaults >= 2 && was.RetryDelay != 0 && is.RetryDelay == 0
 }
 
 // endDelays adds the cursors whose retry delay a change of options ends.
 func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) {
-	q := svc.State.Queues[after.ID]
+	q := svc.state.Queues[after.ID]
 	if q == nil || !svc.endsDelays(before, after) {
 		return
 	}
 	for _, g := range q.Groups {
 		for _, id := range slices.Sorted(maps.Keys(delivery.Of(g).Alarms)) {
-			if p := svc.State.Partitions.Peek(id); p != nil {
+			if p := svc.state.Partitions.Peek(id); p != nil {
 				state.EndDelay(rec, p, p.Cursors.Find(g.ID))
 			}
 		}
@@ -45,9 +45,9 @@ const MaxAtomicDelays = 20_000
 // it. The error is a *Refusal.
 func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	var large *state.Queue
-	svc.Locked(func() {
-		q := svc.State.Queue(c.Tenant, c.Queue)
-		if q == nil || q.Options.RedeliveryDelayMS == 0 && svc.Config.APIDefaults < 2 || c.DryRun {
+	svc.engine.Locked(func() {
+		q := svc.state.Queue(c.Tenant, c.Queue)
+		if q == nil || q.Options.RedeliveryDelayMS == 0 && svc.engine.Config.APIDefaults < 2 || c.DryRun {
 			return
 		}
 		if ev, before, err := svc.planConfigure(c); err == nil && svc.endsDelays(before, ev.set) && hasMoreAlarmsThan(q, MaxAtomicDelays) {
@@ -58,26 +58,26 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 		return nil
 	}
 	return svc.scanner.Busy(ctx, large, nil, func(_ *store.IDLookup, p *state.Partition) bool {
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for cur := range p.Cursors.All() {
 			state.EndDelay(rec, p, cur)
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		return true
 	}, nil)
 }
 
 // endJobDelays is endManyDelays for the jobs of a queue.
 func (svc *Service) endJobDelays(c *Configure) {
-	svc.Locked(func() {
-		q := svc.State.Queue(c.Tenant, c.Queue)
+	svc.engine.Locked(func() {
+		q := svc.state.Queue(c.Tenant, c.Queue)
 		if q == nil || c.DryRun {
 			return
 		}
 		if ev, before, err := svc.planConfigure(c); err != nil || !svc.endsDelays(before, ev.set) {
 			return // Configure meets the error again
 		}
-		now := svc.Now()
+		now := svc.engine.Now()
 		byID := func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) }
 		for _, g := range slices.SortedFunc(maps.Values(q.Groups), byID) {
 			svc.delivery.RewriteJobs(g, func(job *state.JobState) {

@@ -44,13 +44,13 @@ func (svc *Service) Completions(
 ) (Completions, error) {
 	var out Completions
 	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
-		out, ready = Completions{Pauses: svc.pauses(svc.State.Queue(tenant, queue))}, true
-		p := svc.State.PartitionNamed(tenant, queue, cmp.Or(partition, state.DefaultPartition))
+		out, ready = Completions{Pauses: svc.pauses(svc.state.Queue(tenant, queue))}, true
+		p := svc.state.PartitionNamed(tenant, queue, cmp.Or(partition, state.DefaultPartition))
 		if p == nil || p.Queue.IsInternal() {
 			return true
 		}
 		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
-		out.addCancels(svc.State, p, from)
+		out.addCancels(svc.state, p, from)
 		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
 			g := p.Queue.Groups[name]
 			pos, exact := delivery.PositionOf(lookup, g, p)
@@ -69,7 +69,7 @@ func (svc *Service) Completions(
 	if err != nil {
 		return Completions{}, err
 	}
-	return out, svc.AwaitAll(ctx)
+	return out, svc.engine.AwaitAll(ctx)
 }
 
 // addCancels fills Cancelled from an offset on. If they are too many, it sets More.
@@ -113,7 +113,7 @@ func (svc *Service) pauses(q *state.Queue) map[string]int64 {
 	if q == nil {
 		return nil
 	}
-	left, now := map[string]int64{}, svc.Now()
+	left, now := map[string]int64{}, svc.engine.Now()
 	for name, g := range q.Groups {
 		if g.PausedUntil == state.Never {
 			left[name] = 0

@@ -12,7 +12,7 @@ import (
 
 // SetFilter replaces the filter of a group that has one on a queue (G4). It applies from the next claim on.
 func (svc *Service) SetFilter(ctx context.Context, tenant queend.ID, queue, group, text string) error {
-	filter, err := svc.ParseFilter(text)
+	filter, err := svc.engine.ParseFilter(text)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (svc *Service) SetFilter(ctx context.Context, tenant queend.ID, queue, grou
 			refusal = engine.Refuse(engine.CodeNotFound, fmt.Sprintf("group %.200q has no filter on queue %q", g.Name, queue))
 		} else if g.Filter.Canonical() != filter.Canonical() {
 			rec.Add(&state.GroupFiltered{ID: g.ID, Filter: filter})
-			outcome.For(svc.Engine, rec, g).MarkGap() // of which filter has passed a message
+			outcome.For(svc.engine, rec, g).MarkGap() // of which filter has passed a message
 		}
 	})
 	if err != nil {

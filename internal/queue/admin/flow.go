@@ -44,18 +44,18 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 	}
 	var status FlowStatus
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
-		if err := svc.CheckNewFlow(q, group); err != nil {
+		if err := svc.engine.CheckNewFlow(q, group); err != nil {
 			return err
 		}
 		f := q.Flows[group]
-		if err := svc.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
+		if err := svc.engine.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
 			return err
 		}
 		unchanged := f != nil && *f.Policy == policy
 		if !unchanged {
-			rec := svc.Begin()
+			rec := svc.engine.Begin()
 			rec.Add(&state.FlowSet{FlowRef: state.FlowRef{Queue: q.ID, Group: group}, Policy: policy})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 		status = svc.flowStatus(q, group)
 		status.Unchanged = unchanged
@@ -123,10 +123,10 @@ func (svc *Service) FlowGroups(ctx context.Context, tenant queend.ID, queue, aft
 func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
 	status := FlowStatus{Registered: q.Groups[group] != nil}
 	if f := q.Flows[group]; f != nil {
-		svc.CatchUp()
+		svc.engine.CatchUp()
 		status.Policy, status.Leased = f.Policy, delivery.SchedulerOf(f).Leased()
 		if rate := f.Policy.Rate.OrNil(); rate != nil {
-			status.Tokens = delivery.OfFlow(f).Buckets.GroupTokens(rate, svc.Now())
+			status.Tokens = delivery.OfFlow(f).Buckets.GroupTokens(rate, svc.engine.Now())
 		}
 	}
 	return status
@@ -136,9 +136,9 @@ func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
 func (svc *Service) DeleteFlow(ctx context.Context, at FlowTarget) (existed bool, err error) {
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
 		if existed = q.Flows[group] != nil; existed {
-			rec := svc.Begin()
+			rec := svc.engine.Begin()
 			rec.Add(&state.FlowGone{FlowRef: q.Flows[group].Ref()})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 		return nil
 	})
@@ -173,7 +173,7 @@ func (svc *Service) flowsWhere(keep func(*state.Flow) bool) (flows []*state.Flow
 
 // withQueue calls do under the lock, and returns when all that it has seen or committed is durable.
 func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *state.Queue, group string) error) (err error) {
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		var q *state.Queue
 		if q, err = svc.findQueue(at.Tenant, at.Queue); err == nil {
 			err = do(q, state.OrQueueMode(at.Group))
@@ -182,5 +182,5 @@ func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *sta
 	if err != nil {
 		return err
 	}
-	return svc.AwaitAll(ctx)
+	return svc.engine.AwaitAll(ctx)
 }

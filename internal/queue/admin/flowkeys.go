@@ -73,14 +73,14 @@ func (svc *Service) changeKey(ctx context.Context, at FlowTarget, key string, ch
 			return err
 		}
 		before := svc.describeKey(f, key).FlowKey
-		rec, next := svc.Begin(), f.Key(key)
+		rec, next := svc.engine.Begin(), f.Key(key)
 		change(&next, rec.Timestamp)
 		if next != f.Key(key) {
 			if f.Key(key) == (state.FlowKey{}) && f.KeyCount() >= MaxFlowKeys {
 				return errTooManyKeys
 			}
 			rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: key, FlowKey: next})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 		out = svc.describeKey(f, key)
 		out.Unchanged = out.FlowKey == before
@@ -99,7 +99,7 @@ func checkKey(f *state.Flow, key string) error {
 }
 
 func (svc *Service) describeKey(f *state.Flow, name string) FlowKey {
-	now := svc.Now()
+	now := svc.engine.Now()
 	k := FlowKey{
 		Name: name, FlowKey: f.Key(name), KeyStatus: delivery.SchedulerOf(f).Status(name, now),
 		HasRate: f.RulesOf(name).Rate != nil,
@@ -136,7 +136,7 @@ func (svc *Service) FlowKeys(ctx context.Context, at FlowTarget, after *string, 
 		first = *after + "\x00"
 	}
 	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
-		svc.CatchUp()
+		svc.engine.CatchUp()
 		names := svc.firstNames(f.KeysFrom(first, limit+1), delivery.SchedulerOf(f).Keys(), first, limit+1)
 		counted := 0
 		for _, name := range names[:min(len(names), limit)] {
@@ -147,7 +147,7 @@ func (svc *Service) FlowKeys(ctx context.Context, at FlowTarget, after *string, 
 			keys, counted = append(keys, k), counted+k.Ready
 			if counted >= keyStep {
 				counted = 0
-				svc.Unlocked(runtime.Gosched)
+				svc.engine.Unlocked(runtime.Gosched)
 			}
 		}
 		more = len(names) > limit
@@ -170,25 +170,25 @@ func (svc *Service) firstNames(names []string, more iter.Seq[string], first stri
 			names = append(names, name)
 		}
 		if visited++; visited%keyStep == 0 {
-			svc.Unlocked(reduce)
+			svc.engine.Unlocked(reduce)
 		}
 	}
-	svc.Unlocked(reduce)
+	svc.engine.Unlocked(reduce)
 	return names
 }
 
 // ForgetEndedPauses removes up to keyStep ended pauses of each policy, which only frees memory (FL32).
 func (svc *Service) ForgetEndedPauses() {
-	if !svc.Plans() {
+	if !svc.engine.Plans() {
 		return
 	}
 	var due []*state.Flow
-	svc.LockedFor(engine.TaskSweep, func() {
-		now := svc.Now()
+	svc.engine.LockedFor(engine.TaskSweep, func() {
+		now := svc.engine.Now()
 		due = svc.flowsWhere(func(f *state.Flow) bool { return len(f.EndedPauses(now, 1)) > 0 })
 	})
 	for _, f := range due {
-		svc.LockedFor(engine.TaskSweep, func() { svc.forgetEndedPauses(f) })
+		svc.engine.LockedFor(engine.TaskSweep, func() { svc.forgetEndedPauses(f) })
 	}
 }
 
@@ -196,11 +196,11 @@ func (svc *Service) forgetEndedPauses(f *state.Flow) {
 	if f.Queue.Flows[f.Group] != f {
 		return
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	for _, name := range f.EndedPauses(rec.Timestamp, keyStep) {
 		rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: name, FlowKey: state.FlowKey{Override: f.Key(name).Override}})
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }
 
 // withFlow is withQueue for a request that needs a policy.

@@ -20,11 +20,11 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 		return 0, false, err
 	}
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
 			existed = true
-			err = svc.CheckGroupGone(g)
+			err = svc.engine.CheckGroupGone(g)
 			if err != nil {
 				return
 			}
@@ -34,27 +34,27 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 			existed = true
 		}
 		if deleteMetadata && name == nil {
-			for key := range svc.State.Labels {
+			for key := range svc.state.Labels {
 				if key.Tenant == tenant && key.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), key) {
 					existed = true
 					rec.Add(&state.LabelSet{LabelKey: key, Gone: true})
 				}
 			}
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return deletedPartitions, existed, cmp.Or(err, svc.Await(ctx, lsn))
+	return deletedPartitions, existed, cmp.Or(err, svc.engine.Await(ctx, lsn))
 }
 
 // planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration
 // gets a new number, and does not hold back retention until the next pop.
 func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMetadata bool) {
-	svc.State.ForgetConsumed(rec, g)
+	svc.state.ForgetConsumed(rec, g)
 	rec.Add(&state.GroupGone{ID: g.ID})
 	if deleteMetadata {
 		return
 	}
-	id := svc.State.ReserveGroup(rec)
+	id := svc.state.ReserveGroup(rec)
 	rec.Add(g.Event(func(ev *state.GroupSet) { ev.ID, ev.Popped = id, false }))
 	if g.Paused(rec.Timestamp) {
 		rec.Add(&state.GroupPaused{ID: id, Until: g.PausedUntil})
@@ -67,12 +67,12 @@ func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMet
 // groupsNamed returns a group's registrations, on one queue or on all in the scope of ctx.
 func (svc *Service) groupsNamed(ctx context.Context, tenant queend.ID, group string, name *string) (found []*state.Group) {
 	if name != nil {
-		if q := svc.State.Queue(tenant, *name); q != nil && q.Groups[group] != nil {
+		if q := svc.state.Queue(tenant, *name); q != nil && q.Groups[group] != nil {
 			found = append(found, q.Groups[group])
 		}
 		return found
 	}
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if g := q.Groups[group]; g != nil && q.Tenant == tenant && engine.ScopeOf(ctx).Allows(q.Name) {
 			found = append(found, g)
 		}
@@ -83,7 +83,7 @@ func (svc *Service) groupsNamed(ctx context.Context, tenant queend.ID, group str
 // countCursors counts the partitions on which a group has a position.
 func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupName string, queueName *string) (n int, err error) {
 	var groups []*state.Group
-	svc.Locked(func() { groups = svc.groupsNamed(ctx, tenant, groupName, queueName) })
+	svc.engine.Locked(func() { groups = svc.groupsNamed(ctx, tenant, groupName, queueName) })
 	for _, g := range groups {
 		addSums := func() bool {
 			n += g.Finished.Positions
@@ -108,8 +108,8 @@ func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupNam
 func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group string, at int64) (rows int, err error) {
 	group = state.OrQueueMode(group)
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec, at := svc.Begin(), svc.State.Clock.Steady(at)
+	svc.engine.Locked(func() {
+		rec, at := svc.engine.Begin(), svc.state.Clock.Steady(at)
 		for _, g := range svc.groupsNamed(ctx, tenant, group, nil) {
 			rows++
 			changed := g.Event(func(ev *state.GroupSet) {
@@ -118,19 +118,19 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 					ev.Seed = at // the group has not popped, so no implied cursor moves
 				}
 			})
-			err = svc.AddGroupSet(rec, changed)
+			err = svc.engine.AddGroupSet(rec, changed)
 			if err != nil {
 				return
 			}
-			outcome.For(svc.Engine, rec, g).MarkGap() // of where the group has started
+			outcome.For(svc.engine, rec, g).MarkGap() // of where the group has started
 		}
-		for _, l := range svc.State.Labels {
+		for _, l := range svc.state.Labels {
 			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {
 				rows++
 				rec.Add(&state.LabelSet{LabelKey: l.LabelKey, Mode: l.Mode, Conflation: l.Conflation, Seed: at})
 			}
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return rows, cmp.Or(err, svc.Await(ctx, lsn))
+	return rows, cmp.Or(err, svc.engine.Await(ctx, lsn))
 }

@@ -101,7 +101,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	if err != nil {
 		return Imported{}, err
 	}
-	release, err := svc.Admit(ctx, size)
+	release, err := svc.engine.Admit(ctx, size)
 	if err != nil {
 		return Imported{}, err
 	}
@@ -110,15 +110,16 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	var out Imported
 	envelopes := svc.encryptLetters(&in)
 	unread := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
-		q := svc.State.Queue(in.Tenant, in.Queue)
+		q := svc.state.Queue(in.Tenant, in.Queue)
 		switch {
-		case svc.State.Maintenance:
+		case svc.state.Maintenance:
 			err = engine.ErrPushMaintenance
 		case q == nil || q.IsInternal():
 			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
 		default:
 			p := importPlan{
-				cursorPlan: cursorPlan{svc: svc, lookup: lookup}, rec: svc.Begin(), queue: q, deleted: in.Deleted,
+				cursorPlan: cursorPlan{svc: svc,
+					lookup: lookup}, rec: svc.engine.Begin(), queue: q, deleted: in.Deleted,
 				partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{},
 			}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
@@ -127,7 +128,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 				return false
 			}
 			if err == nil {
-				lsn = svc.Commit(p.rec)
+				lsn = svc.engine.Commit(p.rec)
 			}
 		}
 		return true
@@ -135,7 +136,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	if err = cmp.Or(unread, err); err != nil {
 		return Imported{}, err
 	}
-	return out, svc.Await(ctx, lsn)
+	return out, svc.engine.Await(ctx, lsn)
 }
 
 // parseFilters returns the filter of each group, or nil.
@@ -143,7 +144,7 @@ func (svc *Service) parseFilters(groups []ImportGroup) ([]*where.Filter, error) 
 	filters, size := make([]*where.Filter, len(groups)), 0
 	for i := range groups {
 		g := &groups[i]
-		filter, err := svc.ParseFilter(g.Where)
+		filter, err := svc.engine.ParseFilter(g.Where)
 		switch size += len(g.Where); {
 		case err != nil:
 			return nil, err
@@ -251,20 +252,20 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	if p.rec.Size() > engine.MaxAtomicRecord {
 		return p.out, errImportTooLarge
 	}
-	return p.out, p.svc.CheckGrowth(p.queue.Name, len(p.partitions)+p.out.Groups+len(p.deadLetters))
+	return p.out, p.svc.engine.CheckGrowth(p.queue.Name, len(p.partitions)+p.out.Groups+len(p.deadLetters))
 }
 
 // partition finds a partition, or plans it.
 func (p *importPlan) partition(name string) *state.Partition {
 	name = cmp.Or(name, state.DefaultPartition)
-	if found := p.svc.State.Partition(p.queue, name); found != nil {
+	if found := p.svc.state.Partition(p.queue, name); found != nil {
 		return found
 	}
 	if planned := p.partitions[name]; planned != nil {
 		return planned
 	}
-	ev := p.svc.NewPartition(p.rec, p.queue.ID, name)
-	p.rec.AddPartition(ev, p.svc.FirstOffset(p.queue))
+	ev := p.svc.engine.NewPartition(p.rec, p.queue.ID, name)
+	p.rec.AddPartition(ev, p.svc.engine.FirstOffset(p.queue))
 	p.partitions[name] = p.svc.plannedPartition(p.queue, name, ev.ID)
 	return p.partitions[name]
 }
@@ -275,7 +276,7 @@ func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
 	if g == nil {
 		g, err = p.register(in)
 	} else if !g.Popped {
-		err = p.svc.AddGroupSet(p.rec, g.Activation())
+		err = p.svc.engine.AddGroupSet(p.rec, g.Activation())
 	}
 	if err != nil {
 		return err
@@ -323,7 +324,7 @@ func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Fi
 
 // register plans a group that the queue does not have.
 func (p *importPlan) register(in *ImportGroup) (*state.Group, error) {
-	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.State.Clock.Steady(in.Start)}
+	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.state.Clock.Steady(in.Start)}
 	switch {
 	case in.Name == state.QueueMode || in.Start < 0:
 		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
@@ -332,15 +333,15 @@ func (p *importPlan) register(in *ImportGroup) (*state.Group, error) {
 	default:
 		sub.Seed = min(sub.Seed, p.rec.Timestamp) // the clock of the source may be ahead
 	}
-	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
+	ev := p.svc.engine.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.out.Groups++
-	return ev.Preview(p.queue), p.svc.AddGroupSet(p.rec, ev)
+	return ev.Preview(p.queue), p.svc.engine.AddGroupSet(p.rec, ev)
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	if in.ID.IsZero() {
-		in.ID = p.svc.MintID(p.rec.Timestamp)
-	} else if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil || p.wasReplayed(in) {
+		in.ID = p.svc.engine.MintID(p.rec.Timestamp)
+	} else if p.deadLetters[in.ID] || p.svc.state.DeadLetters[in.ID] != nil || p.wasReplayed(in) {
 		p.out.Known++
 		return nil
 	}
@@ -353,7 +354,7 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
 	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
-		Retries: in.Retries, Attempts: in.Attempts, Enqueued: p.svc.State.Clock.Steady(in.Enqueued), Text: in.Error, LastError: in.LastError, Payload: payload,
+		Retries: in.Retries, Attempts: in.Attempts, Enqueued: p.svc.state.Clock.Steady(in.Enqueued), Text: in.Error, LastError: in.LastError, Payload: payload,
 	})
 	p.deadLetters[in.ID] = true
 	p.out.Letters++
@@ -365,7 +366,7 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 func (p *importPlan) wasReplayed(in *ImportLetter) bool {
 	places := []*state.Partition{p.partition(in.Partition)}
 	if pool, is := state.JobPool(in.Partition); is {
-		places = slices.AppendSeq(places, p.svc.State.PoolPartitions(p.queue, pool))
+		places = slices.AppendSeq(places, p.svc.state.PoolPartitions(p.queue, pool))
 	}
 	return slices.ContainsFunc(places, func(at *state.Partition) bool {
 		if at.Unwritten() {

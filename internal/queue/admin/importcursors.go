@@ -111,7 +111,7 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 func (c *cursorPlan) noteImported(rec *state.Record, x *cursorChange) {
 	g := &state.Group{ID: x.group.ID, Name: x.group.Name, Queue: x.partition.Queue}
 	for _, r := range new(state.Marks).WithDoneRanges(slices.Clone(x.done)).DoneFrom(0) {
-		outcome.For(c.svc.Engine, rec, g).AddRange(outcome.Unknown, x.partition.ID, r.First, r.Last+1)
+		outcome.For(c.svc.engine, rec, g).AddRange(outcome.Unknown, x.partition.ID, r.First, r.Last+1)
 	}
 }
 
@@ -151,7 +151,7 @@ func mustCatchUp(g *state.Group, p *state.Partition, why string) error {
 
 // plannedPartition stands for a partition that a record creates.
 func (svc *Service) plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
-	first := svc.FirstOffset(q)
+	first := svc.engine.FirstOffset(q)
 	return &state.Partition{
 		Queue: q, Name: name, ID: id, Listed: true, First: first, Start: first, End: first, Flushed: first,
 	}

@@ -60,7 +60,7 @@ func (svc *Service) ImportMessages(ctx context.Context, in MessageImport) ([]Imp
 	if err != nil {
 		return nil, 0, err
 	}
-	release, err := svc.Admit(ctx, size)
+	release, err := svc.engine.Admit(ctx, size)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -75,7 +75,7 @@ func (svc *Service) ImportMessages(ctx context.Context, in MessageImport) ([]Imp
 	svc.matchMissed(&in)
 	var x messagePlan
 	err = svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) bool {
-		x = messagePlan{cursorPlan: cursorPlan{svc: svc, lookup: lookup}, in: &in, rec: svc.Begin()}
+		x = messagePlan{cursorPlan: cursorPlan{svc: svc, lookup: lookup}, in: &in, rec: svc.engine.Begin()}
 		x.refused = x.commit(envelopes)
 		return !x.unready
 	})
@@ -85,7 +85,7 @@ func (svc *Service) ImportMessages(ctx context.Context, in MessageImport) ([]Imp
 	if x.pushed > 0 {
 		svc.producer.CountPushes(new(produce.OneRequest(x.pushed)))
 	}
-	return x.results, x.created, svc.AwaitAll(ctx)
+	return x.results, x.created, svc.engine.AwaitAll(ctx)
 }
 
 // matchMissed finds the missed messages that the filter of their group rejects. It compares them outside the lock.
@@ -98,14 +98,14 @@ func (svc *Service) matchMissed(in *MessageImport) {
 		}
 		var filter *where.Filter
 		var partition string
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			if g, err := svc.findGroup(in.Tenant, m.Queue, m.OnlyGroup); err == nil {
 				filter = g.Filter
 				partition, _ = g.Queue.Options.PinnedName(m.Partition)
 			}
 		})
 		stored := segment.Message{TxnID: m.TxnID, Headers: m.Headers, Payload: m.Payload}
-		in.unmatched[m] = filter != nil && !svc.Matches(filter, m.Queue, partition, &stored)
+		in.unmatched[m] = filter != nil && !svc.engine.Matches(filter, m.Queue, partition, &stored)
 	}
 }
 
@@ -161,7 +161,7 @@ type messagePlan struct {
 // commit changes nothing if it fails, or leaves the plan unready.
 func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	svc := x.svc
-	if svc.State.Maintenance && len(x.in.Messages) > 0 {
+	if svc.state.Maintenance && len(x.in.Messages) > 0 {
 		return engine.ErrPushMaintenance
 	}
 	x.reserved = map[queend.PartitionID][]state.Reservation{}
@@ -198,12 +198,12 @@ func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	}
 	x.pushed = x.rec.Totals.PushMessages
 	x.rec.Totals.PushRequests = min(x.pushed, 1)
-	svc.Commit(x.rec)
+	svc.engine.Commit(x.rec)
 	return nil
 }
 
 func (x *messagePlan) partitionOf(m *ImportMessage) *state.Partition {
-	return x.svc.State.PartitionNamed(x.in.Tenant, m.Queue, m.Partition)
+	return x.svc.state.PartitionNamed(x.in.Tenant, m.Queue, m.Partition)
 }
 
 // identify gives a message its result if the partition has it already, and otherwise lists it for the push.
@@ -212,7 +212,7 @@ func (x *messagePlan) identify(i int) {
 	original := false
 	if p := x.partitionOf(m); p != nil && m.identified() {
 		var ready bool
-		original, ready = m.isOriginalIn(x.lookup, p, &x.svc.State.Clock)
+		original, ready = m.isOriginalIn(x.lookup, p, &x.svc.state.Clock)
 		x.unready = x.unready || !ready
 		removed := m.Offset < p.Start
 		needsCopy := !original || (removed && x.in.Purged) || (m.Missed && x.isWanted(m, p))
@@ -232,7 +232,7 @@ func (x *messagePlan) identify(i int) {
 	}
 	item := m.PushItem
 	produce.KeepPartition(&item)
-	produce.SetID(&item, m.copyID(x.svc.NextMessageID(queend.ID{}, x.rec.Timestamp), i))
+	produce.SetID(&item, m.copyID(x.svc.engine.NextMessageID(queend.ID{}, x.rec.Timestamp), i))
 	if original || m.Repeated || m.Missed {
 		produce.SkipDedup(&item)
 	}
@@ -261,7 +261,7 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 		x.rec.Add(&state.Reserved{Partition: partition, Reservation: only})
 		x.reserved[partition] = append(x.reserved[partition], only)
 	}
-	q := x.svc.State.Queue(x.in.Tenant, m.Queue)
+	q := x.svc.state.Queue(x.in.Tenant, m.Queue)
 	for i := 0; i < len(m.Cancelled) && q != nil; i++ {
 		at := state.Address{Partition: partition, Offset: res.Offset}
 		key := state.AnnotationKey{Kind: state.Cancellation, Queue: q.ID, At: at, Group: m.Cancelled[i]}

@@ -22,21 +22,21 @@ type MaintenanceStatus struct {
 // MaintenanceStatus reads the switches and the spool.
 func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
 	s := svc.SpoolStatus()
-	svc.Locked(func() {
-		s.Maintenance, s.PopMaintenance, s.Held = svc.State.Maintenance, svc.State.PopMaintenance, svc.State.Held()
+	svc.engine.Locked(func() {
+		s.Maintenance, s.PopMaintenance, s.Held = svc.state.Maintenance, svc.state.PopMaintenance, svc.state.Held()
 	})
-	return s, svc.AwaitAll(ctx)
+	return s, svc.engine.AwaitAll(ctx)
 }
 
 // SpoolStatus reads only the spool. The caller must not hold the state lock.
 func (svc *Service) SpoolStatus() MaintenanceStatus {
 	counts, err := svc.producer.CountSpool()
 	if err != nil {
-		svc.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
+		svc.engine.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
 	}
 	return MaintenanceStatus{
 		Buffered: counts.Pending, FailedFiles: counts.Failed, FailedBytes: counts.FailedBytes,
-		Healthy: err == nil && !svc.Tasks.Failing(engine.TaskSpool),
+		Healthy: err == nil && !svc.engine.Tasks.Failing(engine.TaskSpool),
 	}
 }
 
@@ -62,18 +62,18 @@ func (svc *Service) SetPopMaintenance(ctx context.Context, on bool) (Maintenance
 // WarnOfHold tells the operator of a restored broker what it waits for.
 func (svc *Service) WarnOfHold() {
 	held := false
-	if svc.Locked(func() { held = svc.State.Held() }); held {
-		svc.Config.Log.Warn(`this broker was restored: retention and timers are held until "queend maintenance -release"`)
+	if svc.engine.Locked(func() { held = svc.state.Held() }); held {
+		svc.engine.Config.Log.Warn(`this broker was restored: retention and timers are held until "queend maintenance -release"`)
 	}
 }
 
 // ReleaseHold durably ends the hold of a restored broker, if there is one.
 func (svc *Service) ReleaseHold(ctx context.Context) (MaintenanceStatus, error) {
-	svc.Locked(func() {
-		if svc.State.Held() {
-			rec := svc.Begin()
+	svc.engine.Locked(func() {
+		if svc.state.Held() {
+			rec := svc.engine.Begin()
 			rec.Add(&state.RowGone{Key: state.HoldRow})
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		}
 	})
 	return svc.MaintenanceStatus(ctx)
@@ -81,15 +81,15 @@ func (svc *Service) ReleaseHold(ctx context.Context) (MaintenanceStatus, error) 
 
 func (svc *Service) setFlags(ctx context.Context, change func(*state.FlagsSet)) error {
 	var lsn queend.LSN
-	svc.Locked(func() {
-		before := state.FlagsSet{Maintenance: svc.State.Maintenance, PopMaintenance: svc.State.PopMaintenance}
+	svc.engine.Locked(func() {
+		before := state.FlagsSet{Maintenance: svc.state.Maintenance, PopMaintenance: svc.state.PopMaintenance}
 		ev := before
 		change(&ev)
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		if ev != before {
 			rec.Add(&ev)
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return svc.Await(ctx, lsn)
+	return svc.engine.Await(ctx, lsn)
 }

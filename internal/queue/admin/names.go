@@ -12,7 +12,7 @@ import (
 // The functions here find what a request names, or refuse it by name. The caller holds the lock.
 
 func (svc *Service) findQueue(tenant queend.ID, name string) (*state.Queue, error) {
-	q := svc.State.Queue(tenant, name)
+	q := svc.state.Queue(tenant, name)
 	if q == nil || q.IsInternal() {
 		return nil, engine.NoSuchQueue(name)
 	}
@@ -32,7 +32,7 @@ func (svc *Service) findGroup(tenant queend.ID, queue, name string) (*state.Grou
 }
 
 func (svc *Service) findPartition(q *state.Queue, name string) (*state.Partition, error) {
-	p := svc.State.Partition(q, name)
+	p := svc.state.Partition(q, name)
 	if p == nil {
 		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no partition %.200q in queue %q", name, q.Name))
 	}
@@ -43,5 +43,5 @@ func (svc *Service) findPartition(q *state.Queue, name string) (*state.Partition
 // walk finds the partitions over which a pool was once spread.
 func (svc *Service) nextInPool(walk *state.Walk, n int, pool *string) []*state.Partition {
 	outside := func(p *state.Partition) bool { return pool != nil && !p.BelongsTo(*pool) }
-	return slices.DeleteFunc(svc.State.Partitions.PeekAll(walk.Next(n)), outside)
+	return slices.DeleteFunc(svc.state.Partitions.PeekAll(walk.Next(n)), outside)
 }

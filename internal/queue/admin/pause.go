@@ -44,16 +44,16 @@ func (svc *Service) Resume(ctx context.Context, tenant queend.ID, queue, group s
 // changeGroup commits the events that plan adds for an existing group.
 func (svc *Service) changeGroup(ctx context.Context, tenant queend.ID, queue, group string, plan func(*state.Record, *state.Group)) (err error) {
 	var lsn queend.LSN
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		var g *state.Group
 		if g, err = svc.findGroup(tenant, queue, group); err == nil {
-			rec := svc.Begin()
+			rec := svc.engine.Begin()
 			plan(rec, g)
-			lsn = svc.Commit(rec)
+			lsn = svc.engine.Commit(rec)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return svc.Await(ctx, lsn)
+	return svc.engine.Await(ctx, lsn)
 }

@@ -44,7 +44,7 @@ func (svc *Service) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, err
 	if x.refused != nil {
 		return PurgeResult{}, x.refused
 	}
-	return x.result, svc.AwaitAll(ctx)
+	return x.result, svc.engine.AwaitAll(ctx)
 }
 
 // purger is a purge in progress.
@@ -64,13 +64,13 @@ type purger struct {
 // step purges the next partitions, unless the lookup must load first.
 func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	parts, next := x.partitions()
-	rec, sum := x.svc.Begin(), x.result
+	rec, sum := x.svc.engine.Begin(), x.result
 	if x.began == 0 {
 		x.began = rec.Timestamp
 	}
 	cutoff := x.began // no restore of one moment could bring back what is pushed between the steps
 	if x.req.Before != nil {
-		cutoff = min(cutoff, x.svc.State.Clock.Cutoff(*x.req.Before))
+		cutoff = min(cutoff, x.svc.state.Clock.Cutoff(*x.req.Before))
 	}
 	ready, unfinished := true, false
 	for _, p := range parts {
@@ -98,9 +98,9 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	}
 	if !x.req.DryRun {
 		engine.NoteChangeTime(x.ctx, rec)
-		x.svc.Commit(rec)
+		x.svc.engine.Commit(rec)
 	} else if x.next == 0 {
-		sum.Before = x.svc.State.Clock.Wall(x.svc.State.LastTimestamp + 1)
+		sum.Before = x.svc.state.Clock.Wall(x.svc.state.LastTimestamp + 1)
 		if x.req.Before != nil {
 			sum.Before = min(sum.Before, *x.req.Before)
 		}

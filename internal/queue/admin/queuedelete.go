@@ -21,36 +21,36 @@ const MaxAtomicDelete = 20_000
 // crash can then leave part of it, which a repeated request removes.
 func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	var large *state.Queue
-	svc.Locked(func() {
-		if q := svc.State.Queue(tenant, name); q != nil && q.ByName.Len()+q.DeadLetters.Len() > MaxAtomicDelete {
+	svc.engine.Locked(func() {
+		if q := svc.state.Queue(tenant, name); q != nil && q.ByName.Len()+q.DeadLetters.Len() > MaxAtomicDelete {
 			large = q
 		}
 	})
 	if large != nil {
-		thaw := svc.Freeze(large.QueueKey)
+		thaw := svc.engine.Freeze(large.QueueKey)
 		defer thaw()
-		svc.Locked(func() { engine.NoteChangeTime(ctx, svc.Begin()) })
+		svc.engine.Locked(func() { engine.NoteChangeTime(ctx, svc.engine.Begin()) })
 		svc.emptyQueue(large)
 	}
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec := svc.Begin()
-		if q := svc.State.Queue(tenant, name); q != nil && !q.IsInternal() {
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
+		if q := svc.state.Queue(tenant, name); q != nil && !q.IsInternal() {
 			existed = true
 			engine.NoteChangeTime(ctx, rec)
 			svc.producer.NoteDeletion(rec, q)
-			svc.State.ForgetFirstOffset(rec, q)
+			svc.state.ForgetFirstOffset(rec, q)
 			for _, group := range slices.Sorted(maps.Keys(q.Groups)) { // a simulation needs a fixed order
-				svc.State.ForgetConsumed(rec, q.Groups[group])
+				svc.state.ForgetConsumed(rec, q.Groups[group])
 			}
-			if outcomeQueue := svc.State.OutcomeQueueOf(q); outcomeQueue != nil {
+			if outcomeQueue := svc.state.OutcomeQueueOf(q); outcomeQueue != nil {
 				rec.Add(&state.QueueGone{ID: outcomeQueue.ID})
 			}
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return existed, svc.Await(ctx, lsn)
+	return existed, svc.engine.Await(ctx, lsn)
 }
 
 // emptyQueue removes the dead letters and partitions that a queue has now. A partition
@@ -58,16 +58,16 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 func (svc *Service) emptyQueue(q *state.Queue) {
 	svc.deadLetters.DeleteSelection(svc.deadLetters.OfQueue(q))
 	var last queend.PartitionID
-	svc.Locked(func() { last = svc.State.LastPartition })
+	svc.engine.Locked(func() { last = svc.state.LastPartition })
 	for walk, more := q.Walk(), true; more; {
-		svc.Locked(func() {
-			rec := svc.Begin()
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
+		svc.engine.Locked(func() {
+			rec := svc.engine.Begin()
+			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
 				if p.DeadLetters == 0 {
 					rec.Add(&state.PartitionGone{ID: p.ID})
 				}
 			}
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 			more = walk.From <= last && !walk.Done()
 		})
 	}

@@ -61,7 +61,7 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 	for i := range s.jobs {
 		s.finishJobs(&s.jobs[i])
 	}
-	return s.result, svc.Await(ctx, s.lsn)
+	return s.result, svc.engine.Await(ctx, s.lsn)
 }
 
 // seeker is a seek in progress.
@@ -83,8 +83,8 @@ type seeker struct {
 // step moves the next partitions, unless the lookup must load first.
 func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	svc := s.svc
-	s.lsn = svc.Log.Last()
-	q := svc.State.Queue(s.req.Tenant, s.req.Queue)
+	s.lsn = svc.engine.Log.Last()
+	q := svc.state.Queue(s.req.Tenant, s.req.Queue)
 	if q == nil || q.IsInternal() || s.queue != nil && s.queue != q { // unknown, hidden or deleted meanwhile
 		s.done = true
 		return true
@@ -95,7 +95,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	if s.req.Partition == nil || namesPool {
 		parts = svc.nextInPool(&walk, store.BulkScanStep, s.req.Partition)
 		done = walk.Done()
-	} else if p := svc.State.Partition(q, *s.req.Partition); p != nil {
+	} else if p := svc.state.Partition(q, *s.req.Partition); p != nil {
 		parts = append(parts, p)
 	}
 	if len(parts) > 0 {
@@ -106,7 +106,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		if s.refused != nil {
 			return true
 		}
-		rec, sum := svc.Begin(), s.result
+		rec, sum := svc.engine.Begin(), s.result
 		sum.Partitions += len(parts)
 		sum.GroupCreated = sum.GroupCreated || q.Groups[s.req.Group] == nil
 		if !s.plan(rec, lookup, parts, &sum) {
@@ -114,7 +114,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		}
 		s.result = sum
 		if !s.req.DryRun {
-			s.lsn = svc.Commit(rec)
+			s.lsn = svc.engine.Commit(rec)
 		}
 	}
 	s.queue, s.next, s.done = q, walk.From, done
@@ -125,18 +125,18 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 func (s *seeker) checkMemory(q *state.Queue) (err error) {
 	svc, to := s.svc, s.req.To
 	if q.Groups[s.req.Group] == nil {
-		err = svc.CheckNewGroup(q)
+		err = svc.engine.CheckNewGroup(q)
 	}
-	if _, registration := svc.seekGroup(svc.Begin(), q, s.req.Group, to); registration != nil {
-		err = cmp.Or(err, svc.CheckGroupSet(registration))
+	if _, registration := svc.seekGroup(svc.engine.Begin(), q, s.req.Group, to); registration != nil {
+		err = cmp.Or(err, svc.engine.CheckGroupSet(registration))
 	}
 	if err != nil || s.req.Partition != nil || to.ToEnd {
 		return err
 	}
 	if to.ToBeginning {
-		return svc.CheckSeek(q, s.req.Group, state.BeforeAll)
+		return svc.engine.CheckSeek(q, s.req.Group, state.BeforeAll)
 	}
-	return svc.CheckSeek(q, s.req.Group, svc.State.Clock.Steady(to.At))
+	return svc.engine.CheckSeek(q, s.req.Group, svc.state.Clock.Steady(to.At))
 }
 
 // checkOffset refuses an offset that means nothing for the request.
@@ -218,7 +218,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		}
 	}
 	if max(g.Seed, g.Start) > rec.Timestamp+1 && !s.req.DryRun { // the group now gets messages from before its start
-		outcome.For(s.svc.Engine, rec, g).MarkGap()
+		outcome.For(s.svc.engine, rec, g).MarkGap()
 	}
 	if !ready { // the step will be planned again
 		s.jobs = s.jobs[:noted]
@@ -238,7 +238,7 @@ func (s *seeker) noteMove(
 		lookup = nil
 	}
 	pos, _ := delivery.PositionOf(lookup, g, p)
-	outcome.For(s.svc.Engine, rec, g).AddMove(p, pos, target)
+	outcome.For(s.svc.engine, rec, g).AddMove(p, pos, target)
 }
 
 // seekGroup returns the group's number and, if the group is new or inactive, the event that
@@ -250,13 +250,13 @@ func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to
 		}
 		return g.ID, g.Activation()
 	}
-	sub := state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(to.At)}
+	sub := state.Subscription{Mode: "timestamp", Seed: svc.state.Clock.Steady(to.At)}
 	if to.ToEnd {
 		sub = state.Subscription{Mode: "new", Seed: rec.Timestamp + 1}
 	}
 	if name == state.QueueMode || to.ToBeginning {
 		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
 	}
-	ev := svc.NewGroup(rec, q.ID, name, sub, false)
+	ev := svc.engine.NewGroup(rec, q.ID, name, sub, false)
 	return ev.ID, ev
 }

@@ -42,7 +42,7 @@ func (s *seeker) finishJobs(j *jobSeek) {
 		s.result.Skipped += j.open.Count(j.position, j.from)
 	} else if done > 0 && !s.req.DryRun {
 		for j.from < j.end {
-			s.svc.Locked(func() { s.repeatSome(&j.jobRepeat) })
+			s.svc.engine.Locked(func() { s.repeatSome(&j.jobRepeat) })
 		}
 	}
 }
@@ -52,10 +52,10 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 	g, p, from := r.group, r.partition, r.from
 	cur := p.Cursors.Find(g.ID)
 	r.from = cur.Jobs().StepEnd(from, r.end)
-	if cur == nil || !p.Listed || s.svc.State.Groups[g.ID] != g {
+	if cur == nil || !p.Listed || s.svc.state.Groups[g.ID] != g {
 		return
 	}
-	rec, reach := s.svc.Begin(), r.from
+	rec, reach := s.svc.engine.Begin(), r.from
 	if from <= cur.Committed+1 {
 		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur.SetTo(g.ID, from)})
 		r.from, reach = r.end, p.End
@@ -67,7 +67,7 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 		edit.AddTo(rec)
 	}
 	if !rec.Empty() {
-		outcome.For(s.svc.Engine, rec, g).AddRange(outcome.Reopened, p.ID, from, reach)
+		outcome.For(s.svc.engine, rec, g).AddRange(outcome.Reopened, p.ID, from, reach)
 	}
-	s.lsn = s.svc.Commit(rec)
+	s.lsn = s.svc.engine.Commit(rec)
 }

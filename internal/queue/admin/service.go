@@ -8,12 +8,14 @@ import (
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
 // Service serves administrative requests. It has no state of its own.
 type Service struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	scanner     *store.Scanner
 	delivery    *delivery.Dispatcher
@@ -25,5 +27,7 @@ func New(
 	e *engine.Engine, st *store.Store, sc *store.Scanner, dl *delivery.Dispatcher, producer *produce.Service,
 	deadLetters *deadletter.Service,
 ) *Service {
-	return &Service{Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}
+	return &Service{
+		engine: e, state: e.State, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters,
+	}
 }

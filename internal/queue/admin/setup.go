@@ -37,7 +37,7 @@ const maxAnnotationBytes = 64 << 10
 
 // Setup returns the setup of a queue, or a refusal with CodeNotFound.
 func (svc *Service) Setup(tenant queend.ID, name string) (s QueueSetup, err error) {
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		var q *state.Queue
 		if q, err = svc.findQueue(tenant, name); err == nil {
 			s = svc.setupOf(q)
@@ -59,7 +59,7 @@ func (svc *Service) Setups(ctx context.Context, tenant queend.ID) iter.Seq[Queue
 
 func (svc *Service) setupOf(q *state.Queue) QueueSetup {
 	return QueueSetup{
-		Name: q.Name, Created: svc.State.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations,
+		Name: q.Name, Created: svc.state.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations,
 		Blank: isBlank(q),
 	}
 }
@@ -86,9 +86,9 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 	}
 	var lsn queend.LSN
 	var switched *state.Queue
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		var present *QueueSetup
-		if q := svc.State.Queue(tenant, name); q != nil {
+		if q := svc.state.Queue(tenant, name); q != nil {
 			present = new(svc.setupOf(q))
 		}
 		var e QueueEdit
@@ -102,7 +102,7 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 	if switched != nil {
 		return svc.convertCursors(ctx, switched)
 	}
-	return svc.Await(ctx, lsn)
+	return svc.engine.Await(ctx, lsn)
 }
 
 // commitEdit also returns the queue if it has become parallel.
@@ -118,21 +118,21 @@ func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (que
 	if ev.isNew || len(c.Settings) > 0 {
 		svc.addConfigured(ev, before)
 	}
-	adopts := !ev.isNew && len(c.Settings) > 0 && isBlank(svc.State.Queues[before.ID])
-	lacksGroup := adopts && svc.State.Queues[before.ID].Groups[state.QueueMode] == nil
+	adopts := !ev.isNew && len(c.Settings) > 0 && isBlank(svc.state.Queues[before.ID])
+	lacksGroup := adopts && svc.state.Queues[before.ID].Groups[state.QueueMode] == nil
 	if ev.isNew || lacksGroup {
-		ev.rec.Add(svc.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
+		ev.rec.Add(svc.engine.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
 	}
 	if err := svc.annotate(ev.rec, ev.set.ID, e.Annotations); err != nil {
 		return 0, nil, err
 	}
-	lsn := svc.Commit(ev.rec)
+	lsn := svc.engine.Commit(ev.rec)
 	return lsn, svc.switchedSince(before), nil
 }
 
 // annotate adds the event that replaces the annotations of a queue, unless they are nil or unchanged.
 func (svc *Service) annotate(rec *state.Record, id queend.QueueID, annotations map[string]string) error {
-	if q := svc.State.Queues[id]; annotations == nil || q != nil && maps.Equal(annotations, q.Annotations) {
+	if q := svc.state.Queues[id]; annotations == nil || q != nil && maps.Equal(annotations, q.Annotations) {
 		return nil
 	}
 	size := 0

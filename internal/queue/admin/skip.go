@@ -46,14 +46,14 @@ func (svc *Service) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
 	defer x.lookup.Release()
 	x.messages = svc.store.NewLoader(x.lookup.Patience)
 	var refused error
-	err := svc.Plan(func() (done bool) {
+	err := svc.engine.Plan(func() (done bool) {
 		done, refused = x.plan()
 		return done || refused != nil
 	}, x.load)
 	if err = cmp.Or(err, refused); err != nil {
 		return Skipped{}, err
 	}
-	return x.result, svc.AwaitAll(ctx)
+	return x.result, svc.engine.AwaitAll(ctx)
 }
 
 // skipper is a skip in progress.
@@ -89,7 +89,7 @@ func (x *skipper) plan() (done bool, refused error) {
 	if !ready && !x.damaged { // otherwise the group starts within a damaged run, and the estimate must do
 		return false, nil
 	}
-	head := nextDelivery(svc.State, g, p, pos.Next)
+	head := nextDelivery(svc.state, g, p, pos.Next)
 	if x.req.Offset != nil && p.HoldsJobs() && pos.Cursor.Parallel(p) {
 		head = *x.req.Offset
 		if head >= p.End || head < pos.Next || pos.Count(g, p, head, head+1) == 0 {
@@ -139,7 +139,7 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 	case x.damaged && x.req.DeadLetter:
 		text = fmt.Sprintf("the message at offset %d is damaged or lost, so it can be skipped only without deadLetter", head)
 	case !g.Popped:
-		return x.svc.CheckGroupSet(g.Activation())
+		return x.svc.engine.CheckGroupSet(g.Activation())
 	default:
 		return nil
 	}
@@ -156,7 +156,7 @@ func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
 		return nil
 	}
 	var names []string
-	byPriority := slices.Collect(x.svc.State.PoolPartitions(q, state.PoolName(pool)))
+	byPriority := slices.Collect(x.svc.state.PoolPartitions(q, state.PoolName(pool)))
 	for _, p := range slices.Concat(byPriority, x.svc.nextInPool(new(q.Walk()), store.BulkScanStep, &pool)) {
 		pos, _ := delivery.PositionOf(nil, g, p)
 		name := strconv.Quote(p.Name)
@@ -172,7 +172,7 @@ func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
 }
 
 func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Position, entry *deadletter.Entry) {
-	rec := x.svc.Begin()
+	rec := x.svc.engine.Begin()
 	if !g.Popped {
 		rec.Add(g.Activation())
 	}
@@ -186,8 +186,8 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 		entry.Retries, entry.Attempts, entry.LastError = f.Retry, f.Attempts, cur.LastError(entry.At)
 		f.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
 	}
-	switch outcomes := outcome.For(x.svc.Engine, rec, g); {
-	case x.svc.State.IsCancelled(p, g, entry.At): // it leaves no dead letter (J6)
+	switch outcomes := outcome.For(x.svc.engine, rec, g); {
+	case x.svc.state.IsCancelled(p, g, entry.At): // it leaves no dead letter (J6)
 		outcomes.AddCancelled(p, pos, entry.At, entry.At+1)
 	case x.req.DeadLetter:
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
@@ -195,5 +195,5 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 		outcomes.AddRange(outcome.Skipped, p.ID, entry.At, entry.At+1)
 	}
 	state.PassOne(rec, p, g, cur, entry.At)
-	x.svc.Commit(rec)
+	x.svc.engine.Commit(rec)
 }

@@ -12,15 +12,15 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		}
 	}
 	sent := c.sends
-	noKey, defaults := after.EncryptionEnabled && svc.Config.EncryptionKey == nil, state.DefaultOptions()
-	warn(noKey && !svc.Config.EncryptionRequired,
+	noKey, defaults := after.EncryptionEnabled && svc.engine.Config.EncryptionKey == nil, state.DefaultOptions()
+	warn(noKey && !svc.engine.Config.EncryptionRequired,
 		"encryptionEnabled has no effect: no QUEEN_ENCRYPTION_KEY is configured, payloads are stored as plaintext")
-	warn(noKey && svc.Config.EncryptionRequired, "encryption is required but no key is configured: pushes fail")
+	warn(noKey && svc.engine.Config.EncryptionRequired, "encryption is required but no key is configured: pushes fail")
 
 	// SDKs send the defaults of these options with every request, which needs no warning.
 	warn(sent("priority") && after.Priority != defaults.Priority, "priority has no effect except on discovery pops with byPriority=true: the option priorities orders the messages of a queue")
 	warn(sent("maxSize") && after.MaxSize != defaults.MaxSize, "maxSize has no effect: maxMessages limits the backlog of a queue")
-	retryDelayIgnored := svc.Config.APIDefaults < 2 || after.RedeliveryDelayMS > 0
+	retryDelayIgnored := svc.engine.Config.APIDefaults < 2 || after.RedeliveryDelayMS > 0
 	warn(sent("retryDelay") && after.RetryDelay != defaults.RetryDelay && retryDelayIgnored, "retryDelay has no effect: redeliveryDelayMs delays retries")
 	warn(sent("ttl") && after.TTL != defaults.TTL, "ttl has no effect: maxWaitTimeSeconds removes old messages, and ttlSeconds gives one message a lifetime")
 
@@ -28,8 +28,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(!after.RetentionEnabled && after.CompletedRetentionSeconds > 0, "completedRetentionSeconds has no effect without retentionEnabled")
 	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
 	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
-	warn(after.OffloadAfterSeconds > 0 && svc.Bucket == nil, "offloadAfterSeconds has no effect: no QUEEN_OBJECT_URL is configured, messages stay on the disk")
-	warn(after.PartitionIdleSeconds > 0 && svc.Config.CleanupOff,
+	warn(after.OffloadAfterSeconds > 0 && svc.engine.Bucket == nil, "offloadAfterSeconds has no effect: no QUEEN_OBJECT_URL is configured, messages stay on the disk")
+	warn(after.PartitionIdleSeconds > 0 && svc.engine.Config.CleanupOff,
 		"partitionIdleSeconds has no effect: QUEEN_PARTITION_CLEANUP_ENABLED is false")
 	warn(sent("partitionIdleSeconds") && after.PartitionIdleSeconds > 0 && keepsMessages(after),
 		"partitionIdleSeconds removes only empty partitions: without retention, consumed messages stay in them")
@@ -39,7 +39,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(sent("dlqAfterMaxRetries") && !after.DLQAfterMaxRetries && after.DeadLetterQueue,
 		"dlqAfterMaxRetries false has no effect while deadLetterQueue is true")
 	if after.Parallel {
-		q := svc.State.Queue(c.Tenant, c.Queue)
+		q := svc.state.Queue(c.Tenant, c.Queue)
 		inUse := q != nil && q.HasActiveGroup()
 		warn(inUse && !before.Parallel && !before.AckIndividually, "workers must now ack each job, not only the last")
 		warn(inUse && !before.Parallel,

@@ -45,7 +45,7 @@ func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, ite
 	if err != nil {
 		return nil, err
 	}
-	if err := svc.Await(ctx, lsn); err != nil {
+	if err := svc.engine.Await(ctx, lsn); err != nil {
 		return failFlush(results, err)
 	}
 	var batch Batch
@@ -56,7 +56,7 @@ func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, ite
 
 // run settles items in one hold of the lock, after any disk reads that they need.
 func (a *ackPlan) run(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
-	err = a.svc.Plan(func() bool {
+	err = a.svc.engine.Plan(func() bool {
 		results, lsn = a.try(group, items)
 		return results != nil
 	}, a.load)
@@ -229,7 +229,7 @@ func (a *ackPlan) prefetch(items []AckItem) {
 	if len(items) < 2 || items[0].Partition == items[1].Partition {
 		return
 	}
-	a.svc.State.PrefetchByUUID(len(items), func(i int) queend.ID {
+	a.svc.state.PrefetchByUUID(len(items), func(i int) queend.ID {
 		id, _ := queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
 		return id
 	})

@@ -39,5 +39,5 @@ func (a *ackPlan) runOrRefuse(group string, items []AckItem) ([]AckResult, queen
 	if !errors.Is(err, store.ErrUnavailable) {
 		text = err.Error() // it names the lost object
 	}
-	return refuseAll(len(items), text), a.svc.Log.Last(), nil
+	return refuseAll(len(items), text), a.svc.engine.Log.Last(), nil
 }

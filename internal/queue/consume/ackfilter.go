@@ -49,7 +49,7 @@ func (a *ackPlan) answerQuestions() error {
 		}
 		var view *store.View
 		var queue, partition string
-		a.svc.Locked(func() {
+		a.svc.engine.Locked(func() {
 			if p := q.partition; p.Listed && q.offset >= p.Start {
 				view, queue, partition = a.svc.store.View(p, q.offset, 1), p.Queue.Name, p.Name
 			}
@@ -64,7 +64,7 @@ func (a *ackPlan) answerQuestions() error {
 			delete(a.matching, q)
 			return err
 		}
-		a.matching[q] = len(msgs) == 0 || a.svc.Matches(q.filter, queue, partition, &msgs[0])
+		a.matching[q] = len(msgs) == 0 || a.svc.engine.Matches(q.filter, queue, partition, &msgs[0])
 		view.Meter.Share.Add(-view.Meter.Cost(msgs))
 	}
 	return nil

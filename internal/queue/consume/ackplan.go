@@ -131,7 +131,7 @@ func (b *ackBuffers) release() {
 
 // begin starts a new attempt. The caller holds the lock.
 func (a *ackPlan) begin() {
-	a.rec = a.svc.Begin()
+	a.rec = a.svc.engine.Begin()
 	a.ready, a.questions, a.lateCancels = true, nil, 0
 	a.targets, a.order = a.buffers.byCursor, nil
 	a.buffers.endings = a.buffers.endings[:0]
@@ -157,7 +157,7 @@ func (a *ackPlan) finish() {
 func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
 		a.rec.AddCursor(target.Partition.ID, target.cursor)
-		if a.svc.State.HasCancels(target.Partition) {
+		if a.svc.state.HasCancels(target.Partition) {
 			a.keepLateCancels(target)
 		}
 	}
@@ -168,7 +168,7 @@ func (a *ackPlan) emit(target *ackTarget) {
 		a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
 	}
 	if len(target.outcomes) > 0 {
-		outcome.For(a.svc.Engine, a.rec, target.Group).Add(target.outcomes...)
+		outcome.For(a.svc.engine, a.rec, target.Group).Add(target.outcomes...)
 	}
 }
 
@@ -181,7 +181,7 @@ func (a *ackPlan) commitWhole() queend.LSN {
 	if a.rec.Drains {
 		return a.commitDraining()
 	}
-	return a.svc.CommitWithTime(a.rec) // the record is empty if it has only riders that read
+	return a.svc.engine.CommitWithTime(a.rec) // the record is empty if it has only riders that read
 }
 
 // account updates the caches and metrics for a target, once it is certain that its acks will commit.
@@ -230,15 +230,15 @@ func (a *ackPlan) commit() queend.LSN {
 	for _, target := range a.order {
 		size := target.storedBytes()
 		if a.rec.Size()+size > produce.RecordBytes && !a.rec.Empty() {
-			a.svc.Commit(a.rec)
-			a.rec = a.svc.Begin()
+			a.svc.engine.Commit(a.rec)
+			a.rec = a.svc.engine.Begin()
 		}
 		a.rec.Encoder.Grow(size)
 		a.emit(target)
 		a.account(target)
 	}
 	a.countEnds()
-	return a.svc.CommitWithTime(a.rec)
+	return a.svc.engine.CommitWithTime(a.rec)
 }
 
 // count adds the request to the totals, except items that arrived already rejected.
@@ -264,7 +264,7 @@ func (a *ackPlan) partition(public string) (*state.Partition, string) {
 	if err != nil {
 		return nil, "malformed partitionId"
 	}
-	if p := a.svc.State.PartitionByUUID(id); p != nil && p.Queue.Tenant == a.tenant {
+	if p := a.svc.state.PartitionByUUID(id); p != nil && p.Queue.Tenant == a.tenant {
 		return p, ""
 	}
 	if a.tenant != state.DefaultTenant {
@@ -325,7 +325,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 			a.resolve(target, e, &s.items[len(s.items)-1])
 		}
 	}
-	if a.svc.State.HasCancels(target.Partition) {
+	if a.svc.state.HasCancels(target.Partition) {
 		for i := range s.items {
 			a.handBackIfCancelled(target, &s.items[i])
 		}
@@ -459,7 +459,7 @@ func (target *ackTarget) delivered() queend.Offset {
 
 // since is the start of the ack window, which limits ids outside the caller's lease (R85).
 func (a *ackPlan) since(p *state.Partition) int64 {
-	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.TxnWindow())
+	return a.rec.Timestamp - state.AckWindow(&p.Queue.Options, a.svc.engine.TxnWindow())
 }
 
 // findOffset looks up an id. If that needs the disk, it clears a.ready and reports a match, so

@@ -18,7 +18,7 @@ const (
 func (p *popPlan) autopilot(limits *popLimits) {
 	choice := AutopilotChoice{Partitions: limits.partitions, Batch: limits.batch}
 	if p.req.Batch == 0 {
-		perSpan := delivery.Of(p.group).AckRate.PerSecond(p.svc.Now()) * autopilotSpan / state.Second
+		perSpan := delivery.Of(p.group).AckRate.PerSecond(p.svc.engine.Now()) * autopilotSpan / state.Second
 		choice.Batch = int(min(max(perSpan, autopilotMinBatch), autopilotMaxBatch))
 	}
 	if p.req.Partitions == 0 {

@@ -14,11 +14,11 @@ type backoff struct {
 
 // backoffOf draws the jitter of one delay. The caller holds the lock.
 func (svc *Service) backoffOf(o *state.Options) (b backoff) {
-	if svc.Config.APIDefaults >= 2 {
+	if svc.engine.Config.APIDefaults >= 2 {
 		b.retryDelay = o.RetryDelay
 	}
 	if o.RedeliveryJitterPercent > 0 {
-		b.random = svc.Config.Rand.Float64()
+		b.random = svc.engine.Config.Rand.Float64()
 	}
 	return b
 }

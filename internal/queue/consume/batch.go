@@ -26,7 +26,7 @@ func (svc *Service) AckInBatch(batch *Batch, tenant queend.ID, group string, ite
 	}
 	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
-	svc.Locked(func() { results, _ = a.try(state.OrQueueMode(group), items) })
+	svc.engine.Locked(func() { results, _ = a.try(state.OrQueueMode(group), items) })
 	if results == nil {
 		return nil, engine.ErrMustWait
 	}
@@ -49,11 +49,11 @@ func (batch *Batch) addAck(results []AckResult) {
 
 // CheckLeases refuses a durable batch if one of the leases that it has granted is over already.
 func (svc *Service) CheckLeases(batch *Batch) error {
-	if svc.Outlasted(batch.leaseEnd) {
+	if svc.engine.Outlasted(batch.leaseEnd) {
 		return engine.ErrLeaseOutlasted
 	}
 	for _, p := range batch.pops {
-		if svc.Outlasted(p.leaseEnd) {
+		if svc.engine.Outlasted(p.leaseEnd) {
 			return engine.ErrLeaseOutlasted
 		}
 	}
@@ -75,7 +75,7 @@ func (svc *Service) CanDelay(batch *Batch) (can bool) {
 	if len(batch.acked) == 0 || len(batch.pops) > 0 || batch.settled {
 		return false
 	}
-	svc.Locked(func() { can = !slices.ContainsFunc(batch.acked, needsItsConsumer) })
+	svc.engine.Locked(func() { can = !slices.ContainsFunc(batch.acked, needsItsConsumer) })
 	return can
 }
 

@@ -20,7 +20,7 @@ func checkWorker(name string) error {
 func (p *popPlan) notePoll() {
 	now := p.startedAt // most pops need no further reading of the clock
 	if p.slept {
-		now = p.svc.Now()
+		now = p.svc.engine.Now()
 	}
 	if p.label != nil {
 		p.worker = p.svc.delivery.NoteDiscovery(p.label, &p.req.Caller, now)

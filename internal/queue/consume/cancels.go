@@ -17,15 +17,15 @@ import (
 
 // isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
 func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
-	return state.Expiry(m) <= now || p.svc.State.IsCancelled(c.partition, c.group, m.Offset)
+	return state.Expiry(m) <= now || p.svc.state.IsCancelled(c.partition, c.group, m.Offset)
 }
 
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
 func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
-	annotation, found := p.svc.State.CancelOf(c.partition, c.group, off)
+	annotation, found := p.svc.state.CancelOf(c.partition, c.group, off)
 	if found {
 		job := c.pos.Standing(c.partition, off)
-		outcome.For(p.svc.Engine, rec, c.group).Add(outcome.CancelledBy(&annotation, c.partition, &job))
+		outcome.For(p.svc.engine, rec, c.group).Add(outcome.CancelledBy(&annotation, c.partition, &job))
 	}
 	return found
 }
@@ -34,14 +34,14 @@ func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Of
 // that the next claim passes it. Giving it up here would complete the messages before it (R26).
 func (a *ackPlan) handBackIfCancelled(target *ackTarget, it *settleItem) {
 	fails := it.refused == "" && it.signal != Completed
-	if fails && a.svc.State.IsCancelled(target.Partition, target.Group, it.at) {
+	if fails && a.svc.state.IsCancelled(target.Partition, target.Group, it.at) {
 		it.signal, it.delayMS = Retry, -1
 	}
 }
 
 // finishIfCancelled ends a cancelled job, unless a signal completes it in time, and reports whether it has.
 func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal Signal) bool {
-	annotation, found := a.svc.State.CancelOf(target.Partition, target.Group, at)
+	annotation, found := a.svc.state.CancelOf(target.Partition, target.Group, at)
 	if !found {
 		return false
 	}
@@ -71,7 +71,7 @@ func (a *ackPlan) keepLateCancels(target *ackTarget) {
 				end = min(end, later[0].First)
 			}
 			if !a.keepCancelsIn(target, from, end) {
-				outcome.For(a.svc.Engine, a.rec, target.Group).MarkGap()
+				outcome.For(a.svc.engine, a.rec, target.Group).MarkGap()
 				return
 			}
 			from = old.Next(end)
@@ -84,7 +84,7 @@ const maxLateCancels = 4096
 
 // keepCancelsIn reports whether there was room for all outcomes.
 func (a *ackPlan) keepCancelsIn(target *ackTarget, from, end queend.Offset) bool {
-	for annotation := range a.svc.State.Cancels(target.Partition, target.Group, from, end) {
+	for annotation := range a.svc.state.Cancels(target.Partition, target.Group, from, end) {
 		job := target.standing(annotation.At.Offset)
 		if job.Leased(a.rec.Timestamp) {
 			continue
@@ -107,12 +107,12 @@ type CancelledJob struct {
 // appendCancelled appends the cancelled messages that a lease holds in one partition.
 func (svc *Service) appendCancelled(all []CancelledJob, at delivery.GroupPartition, lease queend.ID) []CancelledJob {
 	p := at.Partition
-	if !svc.State.HasCancels(p) {
+	if !svc.state.HasCancels(p) {
 		return all
 	}
 	cur := p.Cursors.Find(at.Group.ID)
-	for from, end := range delivery.LeasedRanges(at, lease, svc.Now()) {
-		for annotation := range svc.State.Cancels(p, at.Group, from, end) {
+	for from, end := range delivery.LeasedRanges(at, lease, svc.engine.Now()) {
+		for annotation := range svc.state.Cancels(p, at.Group, from, end) {
 			switch off := annotation.At.Offset; {
 			case cur.Jobs() != nil:
 				all = append(all, CancelledJob{p.JobHandle(off, []byte(annotation.TxnID)), annotation.TxnID})

@@ -57,7 +57,7 @@ func (c *candidate) overtaken() bool { return c.partition.Cursors.Find(c.group.I
 // noteDamage shows the diagnosis the damage with which a pinned pop fails, and returns err.
 func (p *popPlan) noteDamage(err error) error {
 	if p.req.Pinned && store.IsDamage(err) {
-		p.svc.Locked(func() {
+		p.svc.engine.Locked(func() {
 			for _, c := range p.picked {
 				if !c.overtaken() {
 					markDamaged(c.group, c.partition, err)
@@ -76,11 +76,11 @@ func (p *popPlan) damageError() error {
 			continue
 		}
 		for id, err := range delivery.Of(g).Damaged {
-			if lost := p.svc.State.Partitions.Get(id); lost == nil || lost.Retained() == 0 || p.isOver(err) {
+			if lost := p.svc.state.Partitions.Get(id); lost == nil || lost.Retained() == 0 || p.isOver(err) {
 				delete(delivery.Of(g).Damaged, id)
 				continue
 			}
-			if len(p.pinned) == 0 || slices.Contains(p.pinned, p.svc.State.Partitions.Get(id)) {
+			if len(p.pinned) == 0 || slices.Contains(p.pinned, p.svc.state.Partitions.Get(id)) {
 				return cause(err)
 			}
 		}
@@ -90,7 +90,7 @@ func (p *popPlan) damageError() error {
 
 // locate finds the group's position in a candidate. It returns actionDeliver unless the state of either prevents that.
 func (p *popPlan) locate(c *candidate) action {
-	svc, now := p.svc, p.svc.Now()
+	svc, now := p.svc, p.svc.engine.Now()
 	if c.postponed || !p.exists(c) || c.group.Paused(now) {
 		return actionDrop
 	}
@@ -123,7 +123,7 @@ func (p *popPlan) locate(c *candidate) action {
 
 // exists reports whether neither the partition nor the group of a candidate has been deleted.
 func (p *popPlan) exists(c *candidate) bool {
-	return c.partition.Listed && p.svc.State.Groups[c.group.ID] == c.group
+	return c.partition.Listed && p.svc.state.Groups[c.group.ID] == c.group
 }
 
 // waitsForThaw reports whether a queue is frozen, or the one to which a receive may redrive its messages.
@@ -146,7 +146,7 @@ func (p *popPlan) visibleUntil(c *candidate) int64 {
 	if delay <= 0 {
 		return state.Never
 	}
-	c.asOf = cmp.Or(c.asOf, p.svc.Now())
+	c.asOf = cmp.Or(c.asOf, p.svc.engine.Now())
 	return c.asOf - delay
 }
 
@@ -173,7 +173,7 @@ func (p *popPlan) gather(c *candidate, maxBytes int64) action {
 			return p.armForDelayed(c, c.pos.Next)
 		}
 		newest = c.from
-		c.from = p.svc.State.AvoidCancelled(c.partition, c.group, c.pos.Next, newest)
+		c.from = p.svc.state.AvoidCancelled(c.partition, c.group, c.pos.Next, newest)
 		p.examined += int(min(newest-c.from, 2*state.MaxAvoided))
 	}
 	if c.atLimit() {
@@ -274,7 +274,7 @@ func (p *popPlan) armForDelayed(c *candidate, first queend.Offset) action {
 // that the first timestamp is known.
 func (p *popPlan) visibleOnly(c *candidate) []segment.Message {
 	if len(c.msgs) > 0 && !c.group.Conflation {
-		if due := p.svc.delivery.VisibleAt(c.partition, c.pos, c.msgs[0].Time, true); due > p.svc.Now() {
+		if due := p.svc.delivery.VisibleAt(c.partition, c.pos, c.msgs[0].Time, true); due > p.svc.engine.Now() {
 			p.svc.delivery.Arm(c.partition, c.group, due)
 			return nil
 		}
@@ -329,7 +329,7 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) action {
 		learned = !known
 	}
 	newest := c.partition.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
-	if next < min(c.partition.End, c.partition.TailFrom()) && newest > svc.Now() {
+	if next < min(c.partition.End, c.partition.TailFrom()) && newest > svc.engine.Now() {
 		at, known := delivery.KnownTimestamp(c.group, c.partition, next)
 		if !known {
 			if at, known = p.lookup.TimeAt(c.partition, next); !known {
@@ -343,7 +343,7 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) action {
 	}
 	if learned {
 		delivery.Of(c.group).SetHint(c.partition.ID, hint)
-		if svc.delivery.Examine(c.partition, c.group, svc.Now()) != delivery.Ready {
+		if svc.delivery.Examine(c.partition, c.group, svc.engine.Now()) != delivery.Ready {
 			return actionDrop
 		}
 	}

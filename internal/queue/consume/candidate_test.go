@@ -52,7 +52,7 @@ func TestABatchSpansAsManyPendingMessagesAsWereAskedFor(t *testing.T) {
 }
 
 func TestFL44_AMessageExpiresAtTheEndOfItsLifetime(t *testing.T) {
-	p := popPlan{svc: &Service{Engine: &engine.Engine{State: state.New()}}}
+	p := popPlan{svc: &Service{engine: &engine.Engine{}, state: state.New()}}
 	msgs := []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}
 	c := &candidate{max: 10, msgs: msgs}
 	assert.Equal(t, len(p.splitUnwanted(c, state.Second)), 1)

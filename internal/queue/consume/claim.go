@@ -117,7 +117,7 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	p.limitToPortion(c)
 	n := 0
-	switch v := p.prepare(c, p.svc.Config.PopMaxBytes); {
+	switch v := p.prepare(c, p.svc.engine.Config.PopMaxBytes); {
 	case c.jobs != nil && c.jobs.cutShort: // less urgent jobs must not take the place of those behind
 		n = int(min(int64(c.max), c.pos.MostDeliverable(g, part)))
 	case v.action == actionDeliver:
@@ -147,7 +147,7 @@ func (p *popPlan) requestMoreReads() {
 	p.rounds++
 	left := p.limits.batch
 	for _, c := range p.picked {
-		if left > 0 && p.limit(c, left) && p.prepare(c, p.svc.Config.PopMaxBytes).action == actionDeliver {
+		if left > 0 && p.limit(c, left) && p.prepare(c, p.svc.engine.Config.PopMaxBytes).action == actionDeliver {
 			left -= len(c.msgs)
 		}
 	}
@@ -187,10 +187,10 @@ func (p *popPlan) claim() bool {
 		return false
 	}
 	svc := p.svc
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	p.growFor(rec)
-	lease := svc.MintID(rec.Timestamp)
-	left := room{popLimits: p.limits, payloadBytes: svc.Config.PopMaxBytes, otherBytes: store.MaxPageOtherBytes}
+	lease := svc.engine.MintID(rec.Timestamp)
+	left := room{popLimits: p.limits, payloadBytes: svc.engine.Config.PopMaxBytes, otherBytes: store.MaxPageOtherBytes}
 	rest := p.picked[:0]
 	taken := make([]*candidate, 0, MaxPopPartitions)
 	var spent []*candidate
@@ -259,7 +259,7 @@ func (p *popPlan) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	if c.read.filtering != nil && c.from < v.passTo {
 		c.countUnmatched(v.passTo, len(v.unwanted))
 		if c.read.nextMatch(c.from) > c.from {
-			p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
+			p.passingSince = cmp.Or(p.passingSince, p.svc.engine.Now())
 		}
 	}
 	p.movePast(rec, c, v.passTo-1)
@@ -277,7 +277,7 @@ func (p *popPlan) movePast(rec *state.Record, c *candidate, last queend.Offset) 
 // deliver plans the claim of a candidate's messages, and adds them to the result.
 func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left *room) {
 	if c.jobs == nil && !p.req.AutoAck && p.svc.Sources.mayBeRunner(c.group) {
-		c.msgs = c.inRunnerOrder(&p.svc.State.Clock)
+		c.msgs = c.inRunnerOrder(&p.svc.state.Clock)
 	}
 	c.msgs = store.ChargeOther(c.msgs, &left.otherBytes)
 	left.payloadBytes -= payloadBytes(c.msgs)
@@ -446,7 +446,7 @@ func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 			p.result.Conflict = p.req.Conflation && !g.Conflation
 		}
 	}
-	p.lsn = p.svc.Commit(rec)
+	p.lsn = p.svc.engine.Commit(rec)
 	if !p.result.LeaseID.IsZero() {
 		p.svc.delivery.NoteHolder(lease, p.result.giveBack[0].group, p.worker)
 	}
@@ -455,7 +455,7 @@ func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 // decrypt decrypts the result's payloads, outside the lock (R101).
 func (p *popPlan) decrypt() {
 	for i := range p.result.Messages {
-		p.svc.Keys.DecryptMessage(p.result.Messages[i].Message)
+		p.svc.engine.Keys.DecryptMessage(p.result.Messages[i].Message)
 	}
 }
 
@@ -470,7 +470,7 @@ func (p *popPlan) deadLetterHead(rec *state.Record, c *candidate) {
 	case p.passIfCancelled(rec, c, c.from):
 	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
-		outcome.For(p.svc.Engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
+		outcome.For(p.svc.engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
 	default:
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		failure := deadletter.Failure{

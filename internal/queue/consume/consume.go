@@ -17,7 +17,8 @@ import (
 
 // Service carries out pops, acks, leases and transactions. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
@@ -45,7 +46,7 @@ type Service struct {
 
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
-		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
+		engine: e, state: e.State, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
 		Batches:   dedup.NewCache[cursorKey, *batchIDs](int(engine.FitCache(&e.Config, batchIDBytes))),
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](int(engine.FitCache(&e.Config, bookmarkBytes))),
 		windows:   dedup.NewCache[windowKey, *jobWindow](int(engine.FitCache(&e.Config, windowCacheBytes))),
@@ -61,7 +62,7 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 // CacheBytes returns how much the caches of pops and acks hold, and may hold.
 func (svc *Service) CacheBytes() (held, bound int64) {
 	held = int64(svc.Batches.Bytes() + svc.bookmarks.Bytes() + svc.windows.Bytes())
-	return held, engine.FitCache(&svc.Config, batchIDBytes+bookmarkBytes+windowCacheBytes)
+	return held, engine.FitCache(&svc.engine.Config, batchIDBytes+bookmarkBytes+windowCacheBytes)
 }
 
 // PopRequest asks for messages by discovery, from one partition (Pinned), or from a queue.

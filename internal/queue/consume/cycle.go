@@ -73,7 +73,7 @@ type CyclePush struct {
 func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 	x := &cyclePlan{Cycle: c}
 	if size := c.RowBytes + c.PushBytes(); size > 0 { // a full disk must not keep a stream from acking
-		release, err := svc.Admit(ctx, size)
+		release, err := svc.engine.Admit(ctx, size)
 		if err != nil {
 			return CycleOutcome{}, err
 		}
@@ -84,12 +84,12 @@ func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 	defer x.acks.release()
 	x.acks.waitUntil(ctx)
 	var failed error
-	err := svc.Plan(func() bool {
+	err := svc.engine.Plan(func() bool {
 		failed = x.attempt()
 		return x.acks.ready || failed != nil
 	}, x.acks.load)
 	if err = cmp.Or(err, failed); err == nil {
-		err = svc.Await(ctx, x.lsn)
+		err = svc.engine.Await(ctx, x.lsn)
 	}
 	if err != nil {
 		return CycleOutcome{}, err
@@ -128,7 +128,7 @@ func (x *cyclePlan) attempt() error {
 	a := x.acks
 	a.begin()
 	x.out, x.source = CycleOutcome{}, nil
-	if p := a.svc.State.PartitionByUUID(x.Partition); p != nil && p.Queue.Tenant == x.Tenant {
+	if p := a.svc.state.PartitionByUUID(x.Partition); p != nil && p.Queue.Tenant == x.Tenant {
 		x.source, x.out.Queue = p, new(p.Queue.Name)
 	}
 	status, err := x.plan()
@@ -141,7 +141,7 @@ func (x *cyclePlan) attempt() error {
 	x.out.Status = status
 	if status != CycleCommitted {
 		x.out.Pushes = nil
-		x.lsn = a.svc.CommitWithTime(state.NewRecord(a.rec.Timestamp)) // an expired lease may be the reason
+		x.lsn = a.svc.engine.CommitWithTime(state.NewRecord(a.rec.Timestamp)) // an expired lease may be the reason
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (x *cyclePlan) liveLease() *state.Inflight {
 // planPushes plans every push. Unlike in a transaction, a duplicate is only skipped (ST31).
 func (x *cyclePlan) planPushes() (*produce.PushPlan, error) {
 	a := x.acks
-	if len(x.Pushes) > 0 && a.svc.State.Maintenance {
+	if len(x.Pushes) > 0 && a.svc.state.Maintenance {
 		return nil, engine.Refuse(engine.CodeMaintenance, "push maintenance is on: cycles with a push are refused")
 	}
 	p := a.svc.producer.NewPushPlan(a.rec, a.lookup, x.Tenant, x.Producer)
@@ -276,7 +276,7 @@ func (x *cyclePlan) count() {
 
 // notePartitions completes the results with the ids of their partitions, which may be new.
 func (x *cyclePlan) notePartitions() {
-	s := x.acks.svc.State
+	s := x.acks.svc.state
 	for i := range x.Pushes {
 		if it, result := &x.Pushes[i], &x.out.Pushes[i]; result.Status == produce.PushQueued {
 			name := cmp.Or(result.PushResult.Partition, it.Partition, state.DefaultPartition)

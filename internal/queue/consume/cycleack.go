@@ -96,16 +96,16 @@ func (x *cyclePlan) ackTarget() (*ackTarget, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := a.svc.CheckNewGroup(q); err != nil {
+		if err := a.svc.engine.CheckNewGroup(q); err != nil {
 			return nil, err
 		}
-		registration := a.svc.NewGroup(a.rec, q.ID, name, sub, false)
-		if err := a.svc.AddGroupSet(a.rec, registration); err != nil {
+		registration := a.svc.engine.NewGroup(a.rec, q.ID, name, sub, false)
+		if err := a.svc.engine.AddGroupSet(a.rec, registration); err != nil {
 			return nil, err
 		}
 		g = &state.Group{ID: registration.ID, Queue: q, Name: name} // stands in until the record is applied
 	} else if !g.Popped {
-		if err := a.svc.AddGroupSet(a.rec, g.Activation()); err != nil {
+		if err := a.svc.engine.AddGroupSet(a.rec, g.Activation()); err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +172,7 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	}
 	next.Inflight.Retry = 0
 	target.cursor = x.cursorAfter(next, at, false)
-	annotation, cancelled := x.acks.svc.State.CancelOf(x.source, target.Group, at)
+	annotation, cancelled := x.acks.svc.state.CancelOf(x.source, target.Group, at)
 	job := target.standing(at)
 	if !cancelled {
 		target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}

@@ -11,7 +11,7 @@ import (
 // noteDraining lets the record use the memory's reserve if its acks complete a leased message (A20). Otherwise no
 // worker that passes its messages on could drain its queue.
 func (a *ackPlan) noteDraining() {
-	if a.svc.MemoryLevel() < engine.MemoryFull {
+	if a.svc.engine.MemoryLevel() < engine.MemoryFull {
 		return
 	}
 	a.rec.Drains = slices.ContainsFunc(a.order, func(t *ackTarget) bool { return t.completesLeased(a.rec.Timestamp) })
@@ -19,9 +19,9 @@ func (a *ackPlan) noteDraining() {
 
 // commitDraining commits such a record, and charges the reserve for what it has added.
 func (a *ackPlan) commitDraining() queend.LSN {
-	timers := a.svc.State.Timers.Len()
-	lsn := a.svc.CommitWithTime(a.rec)
-	a.svc.ChargeReserve(int(a.rec.Partitions) + a.svc.State.Timers.Len() - timers)
+	timers := a.svc.state.Timers.Len()
+	lsn := a.svc.engine.CommitWithTime(a.rec)
+	a.svc.engine.ChargeReserve(int(a.rec.Partitions) + a.svc.state.Timers.Len() - timers)
 	return lsn
 }
 

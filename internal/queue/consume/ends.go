@@ -80,7 +80,7 @@ func (a *ackPlan) noteBatchEnds(target *ackTarget, s *settling, out *settlement)
 			continue
 		}
 		e.outcome = outcomeOf(it.signal, result)
-		if it.signal != Completed && a.svc.State.IsCancelled(target.Partition, target.Group, it.at) {
+		if it.signal != Completed && a.svc.state.IsCancelled(target.Partition, target.Group, it.at) {
 			e.outcome = traffic.Cancelled
 		}
 		a.noteEnd(e, 1)

@@ -78,7 +78,7 @@ func (p *popPlan) keepExpired(rec *state.Record, c *candidate, expired []segment
 		entries[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, &job)
 		p.filed = true
 	}
-	outcome.For(p.svc.Engine, rec, c.group).Add(entries...)
+	outcome.For(p.svc.engine, rec, c.group).Add(entries...)
 }
 
 // awaitRoom slows a pop that files very many expired messages down to the speed of the log and the flush. It is
@@ -88,10 +88,10 @@ func (p *popPlan) awaitRoom() error {
 		return nil
 	}
 	p.filed = false
-	if release, err := p.svc.Admit(p.ctx, 0); err == nil {
+	if release, err := p.svc.engine.Admit(p.ctx, 0); err == nil {
 		release()
 	}
-	return p.svc.Await(p.ctx, p.lsn)
+	return p.svc.engine.Await(p.ctx, p.lsn)
 }
 
 // endDelayAtExpiry shortens the retry delay of a cursor that an ack has planned, so that a message holds up its

@@ -103,7 +103,8 @@ func (p *popPlan) appendMatching(c *candidate, matches, read []segment.Message) 
 	for i := range read {
 		m := &read[i]
 		done := f.marks.IsDone(m.Offset)
-		if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 || p.svc.Matches(f.filter, f.queue, f.partition, m)) {
+		if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 ||
+			p.svc.engine.Matches(f.filter, f.queue, f.partition, m)) {
 			if len(matches) == c.read.want {
 				return matches, true
 			}
@@ -149,5 +150,5 @@ func (p *popPlan) stopsExamining() bool {
 	if !p.req.Wait {
 		end = p.startedAt + filterPatience
 	}
-	return p.svc.Now() >= max(end, p.passingSince+filterGrace) || p.svc.delivery.Closing
+	return p.svc.engine.Now() >= max(end, p.passingSince+filterGrace) || p.svc.delivery.Closing
 }

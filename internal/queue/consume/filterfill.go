@@ -17,12 +17,12 @@ func (p *popPlan) refill() {
 		return
 	}
 	if p.refills == 0 {
-		p.refillEnd = p.svc.Now() + filterGrace
+		p.refillEnd = p.svc.engine.Now() + filterGrace
 	}
-	if p.refills == maxRefills || p.svc.Now() >= p.refillEnd {
+	if p.refills == maxRefills || p.svc.engine.Now() >= p.refillEnd {
 		return
 	}
-	if left, bytes := p.dropUnmatched(); left > 0 && bytes < p.svc.Config.PopMaxBytes {
+	if left, bytes := p.dropUnmatched(); left > 0 && bytes < p.svc.engine.Config.PopMaxBytes {
 		p.refills++
 		p.collect(left)
 	}
@@ -31,14 +31,14 @@ func (p *popPlan) refill() {
 // dropUnmatched passes and drops the candidates without a match. It returns how many messages the others leave for the
 // batch, and how many bytes they hold.
 func (p *popPlan) dropUnmatched() (left int, bytes int64) {
-	rec := p.svc.Begin()
+	rec := p.svc.engine.Begin()
 	left = p.limits.batch
 	p.picked = slices.DeleteFunc(p.picked, func(c *candidate) bool {
 		bytes += c.read.bytes()
 		if left <= 0 || !p.limit(c, left) {
 			return false
 		}
-		v := p.prepare(c, p.svc.Config.PopMaxBytes)
+		v := p.prepare(c, p.svc.engine.Config.PopMaxBytes)
 		if v.action == actionDeliver {
 			left -= len(c.msgs)
 		}
@@ -49,7 +49,7 @@ func (p *popPlan) dropUnmatched() (left int, bytes int64) {
 		p.drop(c, 0)
 		return true
 	})
-	p.svc.Commit(rec)
+	p.svc.engine.Commit(rec)
 	return left, bytes
 }
 

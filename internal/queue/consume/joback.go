@@ -188,7 +188,7 @@ func (x *jobAck) repeated(job *state.JobState, lease queend.ID, signal Signal) A
 	case x.inTransaction:
 	case job.Done && signal == Completed && !x.svc.delivery.Lapsed(lease):
 		return AckResult{Success: true, Noop: true, LeaseReleased: true}
-	case handedBack && handsBack && x.svc.Config.APIDefaults >= 2:
+	case handedBack && handsBack && x.svc.engine.Config.APIDefaults >= 2:
 		return AckResult{Success: true, LeaseReleased: true}
 	}
 	return AckResult{Error: errBadLease}
@@ -255,7 +255,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}
-	case x.svc.State.HasCancels(target.Partition) && x.finishIfCancelled(target, v.at, v.signal):
+	case x.svc.state.HasCancels(target.Partition) && x.finishIfCancelled(target, v.at, v.signal):
 		return result
 	case v.signal == Completed:
 	case v.signal != DLQ && !exhausted:

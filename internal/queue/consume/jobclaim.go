@@ -84,7 +84,7 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 	}
 	if x.unmatched > 0 {
 		delivery.Of(c.group).Filtered += uint64(x.unmatched)
-		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
+		p.passingSince = cmp.Or(p.passingSince, p.svc.engine.Now())
 	}
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))
@@ -123,7 +123,7 @@ func (p *popPlan) giveUpJob(
 		if why != deadletter.Expired {
 			entry.Kind, entry.Error = outcome.Dropped, why
 		}
-		outcome.For(p.svc.Engine, rec, c.group).Add(entry)
+		outcome.For(p.svc.engine, rec, c.group).Add(entry)
 		return
 	}
 	failure := deadletter.Failure{

@@ -343,7 +343,7 @@ func (f *windowFiller) appendMatching(read []segment.Message) (kept []segment.Me
 	}
 	for i := range read {
 		m := &read[i]
-		if len(f.own.Within(m.Offset, m.Offset+1)) > 0 || f.p.svc.Matches(w.filter, f.queue, f.partition, m) {
+		if len(f.own.Within(m.Offset, m.Offset+1)) > 0 || f.p.svc.engine.Matches(w.filter, f.queue, f.partition, m) {
 			w.msgs = append(w.msgs, *m)
 		}
 	}

@@ -48,8 +48,8 @@ func (x *jobsToPass) count() int {
 // prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
 // and take turns at the front, where no limit of the response can cut them off.
 func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
-	s := jobSelection{p: p, c: c, now: p.svc.Now(), bytes: maxBytes}
-	s.hasCancels = p.svc.State.HasCancels(c.partition)
+	s := jobSelection{p: p, c: c, now: p.svc.engine.Now(), bytes: maxBytes}
+	s.hasCancels = p.svc.state.HasCancels(c.partition)
 	first, second := retries, newJobs
 	if delivery.NewFirst(c.partition, c.group) {
 		first, second = second, first
@@ -90,7 +90,7 @@ func (p *popPlan) withoutJobs(c *candidate) popVerdict {
 		}
 		return popVerdict{action: p.locate(c)} // which reports the failure of the bucket
 	}
-	now := p.svc.Now()
+	now := p.svc.engine.Now()
 	if p.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
 		return popVerdict{action: actionDrop}
 	}
@@ -230,13 +230,13 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		return false
 	}
 	switch {
-	case s.hasCancels && s.p.svc.State.IsCancelled(c.partition, c.group, m.Offset):
+	case s.hasCancels && s.p.svc.state.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
 		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
 	case state.Expiry(m) <= s.now:
 		c.jobs.expired = append(c.jobs.expired, *m)
-	case s.p.svc.Undecryptable(c.partition.Queue.Options.EncryptionEnabled, m):
+	case s.p.svc.engine.Undecryptable(c.partition.Queue.Options.EncryptionEnabled, m):
 		s.undecryptable = new(m.Offset)
 		return false
 	default:

@@ -52,7 +52,7 @@ func (p *popPlan) pickAgain(c *candidate, turn *delivery.Taking, left *int) {
 func (p *popPlan) prepareGrown() {
 	for _, c := range p.picked {
 		if c.portion > 0 && c.reserved > c.portion && p.limit(c, c.reserved) {
-			p.prepare(c, p.svc.Config.PopMaxBytes)
+			p.prepare(c, p.svc.engine.Config.PopMaxBytes)
 		}
 	}
 }

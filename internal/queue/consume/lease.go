@@ -26,8 +26,8 @@ func (svc *Service) Extend(
 	var cancelled []CancelledJob
 	x, id := newExtension(seconds, only), parseLease(lease)
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
 			if cur.Jobs() != nil {
 				x.extendJobs(rec, at, id)
@@ -36,7 +36,7 @@ func (svc *Service) Extend(
 			}
 			cancelled = svc.appendCancelled(cancelled, at, id)
 		}
-		lsn = svc.CommitWithTime(rec)
+		lsn = svc.engine.CommitWithTime(rec)
 	})
 	return Renewal{x.renewed, x.earliest, cancelled}, svc.awaitLease(ctx, lsn, x.earliest)
 }
@@ -100,8 +100,8 @@ func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *
 
 // awaitLease is Await for a record that has extended leases, of which the first ends at earliest (CL16).
 func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int64) error {
-	err := svc.Await(ctx, lsn)
-	if err == nil && svc.Outlasted(earliest) {
+	err := svc.engine.Await(ctx, lsn)
+	if err == nil && svc.engine.Outlasted(earliest) {
 		return engine.ErrLeaseOutlasted
 	}
 	return err
@@ -111,8 +111,8 @@ func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int
 // unacked messages are redelivered without charging the retry budget (A6).
 func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec, id := svc.Begin(), parseLease(lease)
+	svc.engine.Locked(func() {
+		rec, id := svc.engine.Begin(), parseLease(lease)
 		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
 			if cur.Jobs() != nil {
 				released += svc.releaseJobs(rec, at, id)
@@ -127,15 +127,15 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 			released++
 		}
-		lsn = svc.CommitWithTime(rec)
+		lsn = svc.engine.CommitWithTime(rec)
 	})
-	return released, svc.Await(ctx, lsn)
+	return released, svc.engine.Await(ctx, lsn)
 }
 
 // LeasedQueues returns the queue of each partition on which a lease is live.
 func (svc *Service) LeasedQueues(tenant queend.ID, lease string) (names []string) {
-	svc.Locked(func() {
-		for at := range svc.liveCursors(svc.Now(), tenant, parseLease(lease)) {
+	svc.engine.Locked(func() {
+		for at := range svc.liveCursors(svc.engine.Now(), tenant, parseLease(lease)) {
 			names = append(names, at.Partition.Queue.Name)
 		}
 	})
@@ -167,11 +167,11 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 	if res.LeaseID.IsZero() {
 		return
 	}
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		for i := range res.giveBack {
 			c := &res.giveBack[i]
-			if svc.State.Partitions.Get(c.partition.ID) != c.partition || svc.State.Groups[c.group.ID] != c.group {
+			if svc.state.Partitions.Get(c.partition.ID) != c.partition || svc.state.Groups[c.group.ID] != c.group {
 				continue
 			}
 			if c.jobs != nil {
@@ -188,7 +188,7 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 			svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
 			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 }
 

@@ -55,7 +55,7 @@ func (poll *Poll) Empty() *PopResult {
 }
 
 func (poll *Poll) end() {
-	poll.plan.svc.Locked(poll.plan.finish)
+	poll.plan.svc.engine.Locked(poll.plan.finish)
 	poll.plan.lookup.Release()
 	poll.plan.meter.Share.Release() // a read may have outlasted its connection
 }
@@ -74,7 +74,7 @@ func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
 		return nil, err
 	}
 	p.onWake = onWake
-	svc.Locked(p.start)
+	svc.engine.Locked(p.start)
 	return &Poll{plan: p}, nil
 }
 
@@ -90,7 +90,7 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 		return nil, true, poll.err
 	}
 	var s step
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		s = p.attempt()
 		p.handedOver = poll.once && s != stepDone
 		if s == stepDone || p.handedOver {
@@ -113,7 +113,7 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 	if p.failed != nil {
 		return nil, true, p.failed
 	}
-	if svc.Replica != nil && len(p.result.Messages) == 0 && svc.Log.Err() == engine.ErrRetired {
+	if svc.engine.Replica != nil && len(p.result.Messages) == 0 && svc.engine.Log.Err() == engine.ErrRetired {
 		return nil, true, engine.ErrNotLeader
 	}
 	p.cacheBatchIDs()

@@ -119,11 +119,11 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 
 // await waits until the result of the pop may be sent.
 func (p *popPlan) await() error {
-	err := p.svc.Await(p.ctx, p.lsn)
+	err := p.svc.engine.Await(p.ctx, p.lsn)
 	switch {
 	case err == engine.ErrRetired && len(p.result.Messages) == 0:
 		return engine.ErrNotLeader // so that the pop moves to the next leader
-	case err == nil && p.svc.Outlasted(p.leaseEnd):
+	case err == nil && p.svc.engine.Outlasted(p.leaseEnd):
 		return engine.ErrLeaseOutlasted
 	}
 	return err
@@ -175,11 +175,11 @@ func checkPop(r *PopRequest) error {
 
 // run repeats attempts until the pop has its result.
 func (p *popPlan) run() error {
-	defer p.svc.Locked(p.finish)
+	defer p.svc.engine.Locked(p.finish)
 	defer func() { p.unwatch() }()
-	p.svc.Locked(p.start)
+	p.svc.engine.Locked(p.start)
 	var s step
-	err := p.svc.Plan(func() bool {
+	err := p.svc.engine.Plan(func() bool {
 		s = p.attempt()
 		return s == stepDone
 	}, func() error {
@@ -219,7 +219,7 @@ func (p *popPlan) watch() {
 
 // start sets the pop's deadline and waiter.
 func (p *popPlan) start() {
-	now := p.svc.Now()
+	now := p.svc.engine.Now()
 	p.startedAt = now
 	p.result.Group = p.req.Group
 	p.deadline = now
@@ -228,11 +228,11 @@ func (p *popPlan) start() {
 	}
 	timeout := p.req.TimeoutMS
 	if timeout <= 0 {
-		timeout = p.svc.Config.DefaultTimeoutMS
+		timeout = p.svc.engine.Config.DefaultTimeoutMS
 	}
 	timeout = min(timeout, state.MaxPopTimeoutMS)
-	if timeout > 2*p.svc.Config.ReplyMarginMS && p.req.Receive == nil {
-		timeout -= p.svc.Config.ReplyMarginMS
+	if timeout > 2*p.svc.engine.Config.ReplyMarginMS && p.req.Receive == nil {
+		timeout -= p.svc.engine.Config.ReplyMarginMS
 	}
 	p.deadline = now + timeout*state.Millisecond
 	if p.onWake != nil {
@@ -248,7 +248,7 @@ func (p *popPlan) finish() {
 	p.forgetAwaitedJobs()
 	p.returnCandidates()
 	if p.filling {
-		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.Now(), p.fillEnd) - p.startedAt))
+		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.engine.Now(), p.fillEnd) - p.startedAt))
 	}
 	if p.waiter != nil {
 		p.svc.delivery.RemoveWaiter(p.waiter)
@@ -259,22 +259,22 @@ func (p *popPlan) finish() {
 func (p *popPlan) attempt() step {
 	svc := p.svc
 	defer svc.delivery.PassFurther(p.waiter)
-	svc.CatchUp()
+	svc.engine.CatchUp()
 	p.forgetAwaitedJobs()
 	p.examined = 0
-	p.lsn = svc.Log.Last()
-	if svc.State.PopMaintenance {
+	p.lsn = svc.engine.Log.Last()
+	if svc.state.PopMaintenance {
 		return p.paused()
 	}
 	p.failed = p.resolve()
-	if p.failed == nil && svc.HasDeadGrowth() {
+	if p.failed == nil && svc.engine.HasDeadGrowth() {
 		p.failed = p.checkDeadGrowth()
 	}
 	if p.failed != nil {
 		return stepDone
 	}
 	p.notePoll()
-	p.lsn = svc.Log.Last()
+	p.lsn = svc.engine.Log.Last()
 	if p.clientGone() {
 		if p.cold != nil && p.cold.troubled() { // its deadline may have passed, and an empty result would be wrong
 			p.failed = store.ErrUnavailable
@@ -294,7 +294,7 @@ func (p *popPlan) attempt() step {
 	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= MaxExamined {
 		return stepRead
 	}
-	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < p.deadline {
+	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < p.deadline {
 		p.slept = true
 		return p.park()
 	}
@@ -350,7 +350,7 @@ const PausedHold = state.Second
 // end of maintenance wakes it.
 func (p *popPlan) paused() step {
 	svc := p.svc
-	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
+	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < end {
 		p.returnCandidates()
 		p.meter.Share.Release()
 		p.reading, p.slept = false, true
@@ -420,7 +420,7 @@ func (p *popPlan) resolve() (err error) {
 		p.label, err = svc.registerLabel(p.req)
 		return err
 	}
-	if p.group == nil || svc.State.Groups[p.group.ID] != p.group {
+	if p.group == nil || svc.state.Groups[p.group.ID] != p.group {
 		if p.group, err = svc.register(p.req, p.filter); err != nil {
 			return err
 		}
@@ -428,7 +428,7 @@ func (p *popPlan) resolve() (err error) {
 		return err // the filter has been replaced (G4)
 	}
 	if p.req.Pinned {
-		p.pinned = svc.State.AppendPinned(p.pinned[:0], p.group.Queue, p.req.Partition)
+		p.pinned = svc.state.AppendPinned(p.pinned[:0], p.group.Queue, p.req.Partition)
 	}
 	p.result.Conflation = p.group.Conflation
 	p.result.Conflict = p.req.Conflation && !p.group.Conflation
@@ -475,7 +475,7 @@ func (p *popPlan) resolveLimits() popLimits {
 		limits.partitions = 1
 		return limits
 	}
-	if p.req.Autopilot && p.group != nil && !p.group.Conflation && p.svc.Config.Autopilot == "on" {
+	if p.req.Autopilot && p.group != nil && !p.group.Conflation && p.svc.engine.Config.Autopilot == "on" {
 		p.autopilot(&limits)
 	}
 	return limits
@@ -503,11 +503,11 @@ func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int 
 // unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
 // nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
 func (p *popPlan) unsweptGroup() *state.Group {
-	if !p.svc.AnySweep() || p.req.Pinned {
+	if !p.svc.engine.AnySweep() || p.req.Pinned {
 		return nil
 	}
 	for _, g := range p.groups() {
-		if p.svc.IsSweeping(g) {
+		if p.svc.engine.IsSweeping(g) {
 			return g
 		}
 	}
@@ -524,7 +524,7 @@ func (p *popPlan) groups() []*state.Group {
 
 func (p *popPlan) noteEmpty() {
 	if p.group != nil {
-		p.svc.traffic.Record(p.group.Queue, p.svc.Now(), &traffic.Traffic{PopEmpty: 1})
+		p.svc.traffic.Record(p.group.Queue, p.svc.engine.Now(), &traffic.Traffic{PopEmpty: 1})
 	}
 }
 

@@ -93,7 +93,7 @@ func cause(err error) error {
 // isOver reports whether err is an outage that has ended. The partition may have had no claim since for other reasons.
 func (p *popPlan) isOver(err error) bool {
 	o, is := errors.AsType[outage](err)
-	return is && p.svc.Now() >= o.triedAgainBy && !p.svc.Tasks.Failing(engine.TaskObjectRead)
+	return is && p.svc.engine.Now() >= o.triedAgainBy && !p.svc.engine.Tasks.Failing(engine.TaskObjectRead)
 }
 
 // putAside gives up a candidate that could not be read, so that the other partitions are still served.

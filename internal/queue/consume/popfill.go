@@ -13,7 +13,7 @@ func (p *popPlan) fillWaits() bool {
 		return false
 	}
 	m := p.group.Queue.Options.MinPopWaitTime * state.Millisecond
-	now := p.svc.Now()
+	now := p.svc.engine.Now()
 	if m <= 0 || now >= p.startedAt+m || now >= p.deadline {
 		return false
 	}
@@ -44,13 +44,13 @@ func (p *popPlan) estimate() int64 {
 	var n int64
 	examined, seen, full := 0, 0, 0
 	count := func(part *state.Partition) (more bool) {
-		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
+		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.engine.Now()); status == delivery.Ready {
 			if !part.HoldsJobs() {
 				seen++
 			}
 			examined++
 			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
-				end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
+				end := visibleEnd(part, p.svc.engine.Now()-part.Queue.Options.DelayedProcessing*state.Second)
 				ready, most := int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.group, p.limits.batch))
 				if pos.Cursor.Parallel(part) {
 					ready = max(pos.MostDeliverable(p.group, part)-int64(part.End-end), 0)

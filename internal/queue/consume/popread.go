@@ -104,7 +104,7 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 	for _, g := range p.groups() {
 		if ended := delivery.Of(g).Reads.NextEnd(); ended != nil {
 			if g.Filter != nil { // the other pop may go from one read to the next for as long as nothing matches (G8)
-				p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
+				p.passingSince = cmp.Or(p.passingSince, p.svc.engine.Now())
 			}
 			return ended
 		}
@@ -116,7 +116,7 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 func (p *popPlan) read() error {
 	if g := p.unswept; g != nil {
 		p.unswept = nil
-		p.svc.Locked(func() { p.svc.ContinueSweep(g) })
+		p.svc.engine.Locked(func() { p.svc.engine.ContinueSweep(g) })
 	}
 	if ended := p.otherRead; ended != nil {
 		p.otherRead = nil
@@ -140,7 +140,7 @@ func (p *popPlan) read() error {
 
 // readCandidates does the reads that the candidates have started, within the size of one response.
 func (p *popPlan) readCandidates() error {
-	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	bytes, other := p.svc.engine.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	hasRead := false
 	for _, c := range p.picked {
 		if !c.awaitsRead() {

@@ -56,7 +56,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		return &engine.Rollback{Reason: reasonQueueNotFound, Text: fmt.Sprintf("queue %q does not exist", pos.Queue)}
 	}
 	partition, group := nameInQueue{queue, cmp.Or(pos.Partition, state.DefaultPartition)}, nameInQueue{queue, pos.Group}
-	if q := x.svc.State.Queues[queue]; namesJobs(q, partition.name) {
+	if q := x.svc.state.Queues[queue]; namesJobs(q, partition.name) {
 		return &engine.Rollback{Reason: reasonBadRequest, Text: "a position " + needsOrder(q, partition.name)}
 	}
 	at := cursorKey{x.partition(partition), x.group(group)}
@@ -70,19 +70,19 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		if err != nil {
 			return &engine.Rollback{Reason: reasonBadRequest, Text: err.Error()}
 		}
-		if q := x.svc.State.Queues[queue]; q != nil && x.refused == nil {
-			x.refused = x.svc.CheckNewGroup(q)
+		if q := x.svc.state.Queues[queue]; q != nil && x.refused == nil {
+			x.refused = x.svc.engine.CheckNewGroup(q)
 		}
-		ev := x.svc.NewGroup(x.rec, queue, pos.Group, sub, false)
-		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, ev))
+		ev := x.svc.engine.NewGroup(x.rec, queue, pos.Group, sub, false)
+		x.refused = cmp.Or(x.refused, x.svc.engine.AddGroupSet(x.rec, ev))
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
-		if x.refused == nil && x.svc.AllowanceFor(x.rec) == 0 {
-			x.refused = x.svc.MemoryRefusal(pos.Queue)
+		if x.refused == nil && x.svc.engine.AllowanceFor(x.rec) == 0 {
+			x.refused = x.svc.engine.MemoryRefusal(pos.Queue)
 		}
-		ev := x.svc.NewPartition(x.rec, queue, partition.name)
-		x.rec.AddPartition(ev, x.svc.FirstOffset(x.svc.State.Queues[queue]))
+		ev := x.svc.engine.NewPartition(x.rec, queue, partition.name)
+		x.rec.AddPartition(ev, x.svc.engine.FirstOffset(x.svc.state.Queues[queue]))
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
 	x.noteMove(at, group, pos.Offset)
@@ -99,16 +99,16 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 	if at.partition == 0 || at.group == 0 {
 		return
 	}
-	q := cmp.Or(x.svc.State.Queues[group.queue], &state.Queue{ID: group.queue})
+	q := cmp.Or(x.svc.state.Queues[group.queue], &state.Queue{ID: group.queue})
 	planned := &state.Group{ID: at.group, Name: group.name, Queue: q, Created: x.rec.Timestamp}
-	outcomes := outcome.For(x.svc.Engine, x.rec, cmp.Or(x.svc.State.Groups[at.group], planned))
+	outcomes := outcome.For(x.svc.engine, x.rec, cmp.Or(x.svc.state.Groups[at.group], planned))
 	outcomes.MarkPositionGap()
-	p := cmp.Or(x.svc.State.Partitions.Get(at.partition), &state.Partition{})
+	p := cmp.Or(x.svc.state.Partitions.Get(at.partition), &state.Partition{})
 	if cur := p.Cursors.Find(at.group); cur != nil {
 		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
 		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
 	}
-	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p) {
+	if g := x.svc.state.Groups[at.group]; g != nil && x.svc.state.HasCancels(p) {
 		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
 		from := queend.Offset(0)
 		if before.Cursor.Leased(x.rec.Timestamp) { // its holder may complete them, even in this transaction
@@ -136,8 +136,8 @@ func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
 
 // storedMetadata returns the metadata of a position as its queue stores it, or why it cannot be stored.
 func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
-	encrypts := pos.Metadata != "" && x.svc.State.Encrypts(x.tenant, pos.Queue) &&
-		x.svc.IsUpgraded() // an older member of a cluster would not decrypt it
+	encrypts := pos.Metadata != "" && x.svc.state.Encrypts(x.tenant, pos.Queue) &&
+		x.svc.engine.IsUpgraded() // an older member of a cluster would not decrypt it
 	if encryption.IsMarked([]byte(pos.Metadata)) {
 		return "", "metadata must not be a blank followed by an encryption envelope"
 	}
@@ -147,13 +147,13 @@ func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
 
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
 func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
-	if g := x.svc.State.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
-		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, g.Activation()))
+	if g := x.svc.state.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
+		x.refused = cmp.Or(x.refused, x.svc.engine.AddGroupSet(x.rec, g.Activation()))
 		x.activated[g.ID] = true
 	}
 	var old *state.Cursor
 	metadata, planned := x.metadata[at]
-	if p := x.svc.State.Partitions.Get(at.partition); p != nil {
+	if p := x.svc.state.Partitions.Get(at.partition); p != nil {
 		if !x.forgotten[at] {
 			old = p.Cursors.Find(at.group)
 		}
@@ -163,7 +163,7 @@ func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
 	}
 	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, offset)})
 	if len(text) > len(metadata) {
-		x.refused = cmp.Or(x.refused, x.svc.CheckRoomFor("the metadata of positions", x.rec))
+		x.refused = cmp.Or(x.refused, x.svc.engine.CheckRoomFor("the metadata of positions", x.rec))
 	}
 	if metadata != text {
 		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: text})
@@ -182,7 +182,7 @@ func (x *positionPlan) forget(at cursorKey) {
 // queue, partition and group return a number from the state or the record, or 0.
 
 func (x *positionPlan) queue(name string) queend.QueueID {
-	if q := x.svc.State.Queue(x.tenant, name); q != nil {
+	if q := x.svc.state.Queue(x.tenant, name); q != nil {
 		return q.ID
 	}
 	x.readRecord()
@@ -190,8 +190,8 @@ func (x *positionPlan) queue(name string) queend.QueueID {
 }
 
 func (x *positionPlan) partition(key nameInQueue) queend.PartitionID {
-	if q := x.svc.State.Queues[key.queue]; q != nil {
-		if p := x.svc.State.Partition(q, key.name); p != nil {
+	if q := x.svc.state.Queues[key.queue]; q != nil {
+		if p := x.svc.state.Partition(q, key.name); p != nil {
 			return p.ID
 		}
 	}
@@ -200,7 +200,7 @@ func (x *positionPlan) partition(key nameInQueue) queend.PartitionID {
 }
 
 func (x *positionPlan) group(key nameInQueue) queend.GroupID {
-	if q := x.svc.State.Queues[key.queue]; q != nil && q.Groups[key.name] != nil {
+	if q := x.svc.state.Queues[key.queue]; q != nil && q.Groups[key.name] != nil {
 		return q.Groups[key.name].ID
 	}
 	x.readRecord()

@@ -72,7 +72,7 @@ func (svc *Service) SettleInBatch(batch *Batch, r *SettleRequest) (results []Rec
 	x := receiptPlan{ackPlan: svc.newAckPlan(r.Tenant, ""), req: r, batch: batch, offsets: make([]queend.Offset, 0, maxReceived)}
 	defer x.release()
 	results = make([]ReceiptStatus, len(r.Changes))
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		x.begin()
 		for i := range r.Changes {
 			results[i] = x.apply(&r.Changes[i])
@@ -99,7 +99,7 @@ type receiptPlan struct {
 }
 
 func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
-	p := x.svc.State.PartitionByUUID(change.Partition)
+	p := x.svc.state.PartitionByUUID(change.Partition)
 	if p == nil || p.Queue.QueueKey != (state.QueueKey{Tenant: x.tenant, Name: x.req.Queue}) {
 		return ReceiptDone // a partition is deleted only when it is empty, or with its queue
 	}

@@ -74,7 +74,7 @@ func endTimeouts(marks *state.Marks) *state.Marks {
 // before it, so the spent ones come first. During push maintenance no queue takes them, and they are delivered.
 func (p *popPlan) isSpent(c *candidate, m *segment.Message) bool {
 	r := p.req.Receive
-	redrives := r != nil && r.MaxReceives > 0 && !p.svc.State.Maintenance
+	redrives := r != nil && r.MaxReceives > 0 && !p.svc.state.Maintenance
 	return redrives && receivesOf(c.pos.Cursor, m.Offset) >= r.MaxReceives
 }
 
@@ -94,7 +94,7 @@ func (p *popPlan) redrive(c *candidate) {
 		msgs = msgs[:end]
 	}
 	for i := range msgs {
-		m, rec, cur := &msgs[i], svc.Begin(), c.partition.Cursors.Find(c.group.ID)
+		m, rec, cur := &msgs[i], svc.engine.Begin(), c.partition.Cursors.Find(c.group.ID)
 		receives := receivesOf(cur, m.Offset)
 		if err := p.pushRedriven(rec, c.partition, m, receives); err != nil {
 			text := "the dead-letter queue did not take the message: " + err.Error()
@@ -103,13 +103,13 @@ func (p *popPlan) redrive(c *candidate) {
 			})
 		} else {
 			text := fmt.Sprintf("moved to the dead-letter queue %q", p.req.Receive.RedriveTo)
-			outcome.For(svc.Engine, rec, c.group).Add(outcome.Entry{
+			outcome.For(svc.engine, rec, c.group).Add(outcome.Entry{
 				Kind: outcome.Dropped, Job: outcome.JobAt(c.partition, m.Offset, m.TxnID),
 				Attempts: receives, Error: text,
 			})
 		}
 		state.PassOne(rec, c.partition, c.group, cur, m.Offset)
-		p.lsn = svc.Commit(rec)
+		p.lsn = svc.engine.Commit(rec)
 		p.examine(m)
 	}
 	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(msgs))

@@ -14,11 +14,11 @@ import (
 // rejected only if it would decide where a new group starts.
 func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group, error) {
 	if r.Jobs {
-		if err := svc.EnsureJobQueue(r.Tenant, r.Queue); err != nil {
+		if err := svc.engine.EnsureJobQueue(r.Tenant, r.Queue); err != nil {
 			return nil, err
 		}
 	}
-	q := svc.State.Queue(r.Tenant, r.Queue)
+	q := svc.state.Queue(r.Tenant, r.Queue)
 	if r.Receive != nil {
 		if err := svc.checkReceive(q, r.Queue); err != nil {
 			return nil, err
@@ -41,17 +41,17 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	if err := svc.checkMemory(r, q); err != nil {
 		return nil, err
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	if q == nil {
 		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
 			return nil, err // before the queue is created
 		}
-		ev := svc.AddQueue(rec, r.Tenant, r.Queue)
+		ev := svc.engine.AddQueue(rec, r.Tenant, r.Queue)
 		rec.Add(ev)
-		svc.AddLabelGroups(rec, ev)
-		svc.Commit(rec)
-		q = svc.State.Queue(r.Tenant, r.Queue)
-		rec = svc.Begin()
+		svc.engine.AddLabelGroups(rec, ev)
+		svc.engine.Commit(rec)
+		q = svc.state.Queue(r.Tenant, r.Queue)
+		rec = svc.engine.Begin()
 	}
 	var registration *state.GroupSet
 	if g := q.Groups[r.Group]; g == nil {
@@ -59,17 +59,17 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 		if err != nil {
 			return nil, err
 		}
-		registration = svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation)
+		registration = svc.engine.NewGroup(rec, q.ID, r.Group, sub, r.Conflation)
 	} else {
 		registration = g.Activation()
 	}
-	if err := svc.AddGroupSet(rec, registration); err != nil {
+	if err := svc.engine.AddGroupSet(rec, registration); err != nil {
 		return nil, err
 	}
 	if filter != nil {
 		rec.Add(&state.GroupFiltered{ID: registration.ID, Filter: filter})
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return q.Groups[r.Group], nil
 }
 
@@ -77,9 +77,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
 	switch {
 	case q == nil:
-		return svc.CheckGrowth(r.Queue, 1)
+		return svc.engine.CheckGrowth(r.Queue, 1)
 	case q.Groups[r.Group] == nil:
-		return svc.CheckNewGroup(q)
+		return svc.engine.CheckNewGroup(q)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
 // checkDeadGrowth refuses a pop if the failures in one of its queues are filling the memory (A20).
 func (p *popPlan) checkDeadGrowth() error {
 	for _, g := range p.groups() {
-		err := p.svc.CheckDeadGrowth(g.Queue)
+		err := p.svc.engine.CheckDeadGrowth(g.Queue)
 		if err != nil {
 			return err
 		}
@@ -97,12 +97,12 @@ func (p *popPlan) checkDeadGrowth() error {
 
 // checkLabelMemory is checkMemory for a new label. It is allowed if a pop of one of its queues would be.
 func (svc *Service) checkLabelMemory(r *PopRequest, key state.LabelKey) error {
-	refused := svc.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
+	refused := svc.engine.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
 	if refused == nil {
 		return nil
 	}
 	label := &state.Label{LabelKey: key}
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if engine.LabelCovers(label, q) && svc.checkMemory(r, q) == nil {
 			return nil
 		}
@@ -127,14 +127,14 @@ func (svc *Service) makeFilterExact(g *state.Group, sent *where.Filter) {
 	if sent == nil || sent.Canonical() == g.Filter.Canonical() {
 		return
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	rec.Add(&state.GroupFiltered{ID: g.ID, Filter: sent})
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }
 
 // parseFilter returns the filter that a pop has sent, or nil.
 func (svc *Service) parseFilter(r *PopRequest) (*where.Filter, error) {
-	filter, err := svc.ParseFilter(r.Where)
+	filter, err := svc.engine.ParseFilter(r.Where)
 	switch {
 	case filter == nil:
 		return nil, err
@@ -173,13 +173,13 @@ func checkFilter(r *PopRequest, sent *where.Filter, q *state.Queue, g *state.Gro
 // the label covers (R46).
 func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	key := engine.ScopedLabel(state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}, r.Scope)
-	if label := svc.State.Labels[key]; label != nil {
+	if label := svc.state.Labels[key]; label != nil {
 		if delivery.OfLabel(label).Stale {
 			return label, svc.reregisterLabel(label)
 		}
 		return label, nil
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	sub, err := svc.subscribe(r, rec.Timestamp)
 	if err != nil {
 		return nil, err
@@ -194,31 +194,31 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	if err != nil {
 		return nil, err
 	}
-	svc.Commit(rec)
-	return svc.State.Labels[key], nil
+	svc.engine.Commit(rec)
+	return svc.state.Labels[key], nil
 }
 
 // reregisterLabel restores a label's group on the queues where it was deleted.
 func (svc *Service) reregisterLabel(label *state.Label) error {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	if err := svc.registerOnQueues(rec, label); err != nil {
 		return err
 	}
 	delivery.OfLabel(label).Stale = false
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 	return nil
 }
 
 // registerOnQueues adds the events that register a label's group on every queue it covers.
 func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) (err error) {
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if err != nil || !engine.LabelCovers(label, q) {
 			continue
 		}
 		if g := q.Groups[label.Group]; g == nil {
-			err = svc.AddGroupSet(rec, svc.NewLabelGroup(rec, q.ID, label))
+			err = svc.engine.AddGroupSet(rec, svc.engine.NewLabelGroup(rec, q.ID, label))
 		} else if !g.Popped {
-			err = svc.AddGroupSet(rec, g.Activation())
+			err = svc.engine.AddGroupSet(rec, g.Activation())
 		}
 	}
 	return err

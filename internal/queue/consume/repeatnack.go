@@ -33,7 +33,7 @@ const maxNackRuns = 1024
 // rememberNack keeps the results of entries if a nack among them has just ended their lease.
 func (a *ackPlan) rememberNack(target *ackTarget, lease queend.ID, entries []ackEntry, results []AckResult) {
 	cur := target.cursor
-	if a.svc.Config.APIDefaults < 2 || !a.ready || cur.HasLease() || cur.Settled == lease {
+	if a.svc.engine.Config.APIDefaults < 2 || !a.ready || cur.HasLease() || cur.Settled == lease {
 		return
 	}
 	nack := &state.Nack{Lease: lease, Items: hashItems(entries)}

@@ -73,8 +73,8 @@ func (a *attempt) stillHolds(cur *state.Cursor, off queend.Offset, now int64) bo
 // noteReceive adds the row to the record of a claim. It leaves half of the key-value store to the deduplication ids,
 // without which no message could be sent.
 func (p *popPlan) noteReceive(rec *state.Record, lease queend.ID) {
-	s := p.svc.State
-	if !p.namesAttempt() || s.Rows.Bytes > p.svc.Config.KVMaxBytes/2 {
+	s := p.svc.state
+	if !p.namesAttempt() || s.Rows.Bytes > p.svc.engine.Config.KVMaxBytes/2 {
 		return
 	}
 	a := attempt{key: p.attemptKey(p.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease, end: p.leaseEnd}
@@ -93,7 +93,7 @@ func (p *popPlan) repeatReceive() (*PopResult, error) {
 	}
 	var failure error
 	loader := p.svc.store.NewLoader(&store.Patience{Context: p.ctx})
-	err := p.svc.Plan(func() (done bool) {
+	err := p.svc.engine.Plan(func() (done bool) {
 		done, failure = p.planRepetition(loader)
 		return done
 	}, loader.Load)
@@ -117,12 +117,12 @@ func (p *popPlan) repeatReceive() (*PopResult, error) {
 // planRepetition fills in the result and commits the new timeouts, if the attempt can be repeated. It is not done while
 // the loader lacks a message. The caller holds the lock.
 func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err error) {
-	s := p.svc.State
+	s := p.svc.state
 	q := s.Queue(p.req.Tenant, p.req.Queue)
 	if q == nil || q.Groups[p.req.Group] == nil {
 		return true, nil
 	}
-	rec := p.svc.Begin()
+	rec := p.svc.engine.Begin()
 	row, found := s.Rows.Get(p.attemptKey(q))
 	if !found || !row.Live(rec.Timestamp) {
 		return true, nil
@@ -143,7 +143,7 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 		rec.Add(&state.CursorSet{Partition: at.Partition.ID, Cursor: *next})
 	}
 	a.addTo(rec, s)
-	p.lsn = p.svc.Commit(rec)
+	p.lsn = p.svc.engine.Commit(rec)
 	if a.end > rec.Timestamp {
 		p.leaseEnd = a.end
 	}
@@ -158,14 +158,14 @@ func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.Messag
 ) {
 	ready = true
 	for _, at := range a.places {
-		part := p.svc.State.Partitions.Get(at.Partition)
+		part := p.svc.state.Partitions.Get(at.Partition)
 		if part == nil {
 			return nil, true
 		}
 		cur := part.Cursors.Find(g.ID)
 		m, found, loaded := loader.Get(part, at.Offset)
 		removed := loaded && !found
-		unusable := removed || p.svc.Undecryptable(part.Queue.Options.EncryptionEnabled, &m)
+		unusable := removed || p.svc.engine.Undecryptable(part.Queue.Options.EncryptionEnabled, &m)
 		if unusable || !a.stillHolds(cur, at.Offset, now) {
 			return nil, true
 		}

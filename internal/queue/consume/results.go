@@ -62,9 +62,9 @@ func (a *ackPlan) admitResults(ctx context.Context, items []*AckItem) (release f
 	if err != nil {
 		return nil, err
 	}
-	admit := a.svc.AdmitDraining
+	admit := a.svc.engine.AdmitDraining
 	if slices.ContainsFunc(items, func(it *AckItem) bool { return len(it.Result) > maxDrainingResultBytes }) {
-		admit = a.svc.Admit
+		admit = a.svc.engine.Admit
 	}
 	release, err = admit(ctx, size)
 	if err == nil {
@@ -76,18 +76,18 @@ func (a *ackPlan) admitResults(ctx context.Context, items []*AckItem) (release f
 // storesAtOnce reports whether the results of an ack need neither a wait nor encryption.
 func (svc *Service) storesAtOnce(items []*AckItem) bool {
 	size, err := measureResults(items, false)
-	return err == nil && !svc.Keys.HasKey && svc.DiskRefusal() == nil && svc.Admission.Fits(size)
+	return err == nil && !svc.engine.Keys.HasKey && svc.engine.DiskRefusal() == nil && svc.engine.Admission.Fits(size)
 }
 
 // encryptResults is produce.Service.EncryptAhead for results.
 func (a *ackPlan) encryptResults(items []*AckItem) {
-	if !a.svc.Keys.HasKey || len(items) == 0 {
+	if !a.svc.engine.Keys.HasKey || len(items) == 0 {
 		return
 	}
 	a.envelopes = map[*byte][]byte{}
 	for some := range slices.Chunk(items, produce.PartItems) {
 		var confidential []*AckItem
-		a.svc.Locked(func() {
+		a.svc.engine.Locked(func() {
 			for _, it := range some {
 				if p, _ := a.partition(it.Partition); p != nil && p.Queue.Options.EncryptionEnabled {
 					confidential = append(confidential, it)
@@ -95,7 +95,7 @@ func (a *ackPlan) encryptResults(items []*AckItem) {
 			}
 		})
 		for _, it := range confidential {
-			if envelope, err := a.svc.Keys.Encrypt(it.Result); err == nil { // or the plan meets the error again
+			if envelope, err := a.svc.engine.Keys.Encrypt(it.Result); err == nil { // or the plan meets the error again
 				a.envelopes[&it.Result[0]] = envelope
 			}
 		}

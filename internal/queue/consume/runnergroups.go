@@ -41,7 +41,7 @@ func (s *Sources) Set(query queend.ID, source Source) {
 
 // RecallCycle notes that a cycle has acked in a group before the broker started. The caller holds the lock.
 func (svc *Service) RecallCycle(tenant queend.ID, queue, group string) {
-	if q := svc.State.Queue(tenant, queue); q != nil && q.Groups[group] != nil {
+	if q := svc.state.Queue(tenant, queue); q != nil && q.Groups[group] != nil {
 		delivery.Of(q.Groups[group]).HasCycled = true
 	}
 }

@@ -27,7 +27,7 @@ var separators = strings.NewReplacer("-", "", "_", "")
 // registration's record, so later pushes have higher ones. The error is a *Refusal.
 func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscription, error) {
 	from, sent := strings.TrimSpace(r.From), strings.TrimSpace(r.Mode)
-	mode := ParseMode(cmp.Or(sent, svc.Config.DefaultMode))
+	mode := ParseMode(cmp.Or(sent, svc.engine.Config.DefaultMode))
 	switch {
 	case r.Group == state.QueueMode:
 		return state.Subscription{Mode: "all", Seed: state.BeforeAll}, nil
@@ -39,7 +39,7 @@ func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscriptio
 			return state.Subscription{}, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
 				"subscriptionFrom %.64q is neither now nor an ISO-8601 time with a zone, such as 2026-01-31T09:30:00Z", from))
 		}
-		return state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(at)}, nil
+		return state.Subscription{Mode: "timestamp", Seed: svc.state.Clock.Steady(at)}, nil
 	case mode == "new":
 		return state.Subscription{Mode: "new", Seed: timestamp + 1}, nil
 	case sent != "" && mode == "":

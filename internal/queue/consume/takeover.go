@@ -17,13 +17,13 @@ const moveStep = 1024
 // it before it serves requests, because its clock cannot tell how much of these leases is left (CL15).
 func (svc *Service) MoveLeases(after, microseconds int64) {
 	var all []delivery.GroupPartition
-	svc.LockedFor(engine.TaskReplica, func() {
-		svc.leasesMoved = svc.State.LastTimestamp
+	svc.engine.LockedFor(engine.TaskReplica, func() {
+		svc.leasesMoved = svc.state.LastTimestamp
 		seen := 0
 		for _, held := range svc.delivery.Leases() {
 			all = append(all, held...)
 			if seen++; seen%moveStep == 0 {
-				svc.Unlocked(func() {})
+				svc.engine.Unlocked(func() {})
 			}
 		}
 	})
@@ -32,8 +32,8 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), cmp.Compare(a.Group.ID, b.Group.ID))
 	})
 	for step := range slices.Chunk(slices.Compact(all), moveStep) {
-		svc.LockedFor(engine.TaskReplica, func() {
-			rec := svc.Begin()
+		svc.engine.LockedFor(engine.TaskReplica, func() {
+			rec := svc.engine.Begin()
 			for _, at := range step {
 				if cur := at.Partition.Cursors.Find(at.Group.ID); cur.Leased(after) {
 					next := cur.Clone()
@@ -41,12 +41,12 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 					rec.Add(&state.CursorSet{Partition: at.Partition.ID, Cursor: *next})
 				}
 			}
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 	}
-	svc.LockedFor(engine.TaskReplica, func() {
-		for _, id := range slices.Sorted(maps.Keys(svc.State.Groups)) {
-			if g := svc.State.Groups[id]; g != nil {
+	svc.engine.LockedFor(engine.TaskReplica, func() {
+		for _, id := range slices.Sorted(maps.Keys(svc.state.Groups)) {
+			if g := svc.state.Groups[id]; g != nil {
 				svc.delivery.RewriteJobs(g, func(job *state.JobState) {
 					if job.Leased(after) {
 						job.Until += microseconds

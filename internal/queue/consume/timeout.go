@@ -62,16 +62,16 @@ type heldBy struct {
 // TimeOut fails the messages of the leases that have reached their limits, as their workers' acks would.
 func (svc *Service) TimeOut() {
 	var overdue []heldBy
-	svc.LockedFor(engine.TaskTimeouts, func() { overdue = svc.findOverdue() })
+	svc.engine.LockedFor(engine.TaskTimeouts, func() { overdue = svc.findOverdue() })
 	slices.SortFunc(overdue, func(a, b heldBy) int { // a simulation needs a fixed order
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), slices.Compare(a.lease[:], b.lease[:]))
 	})
 	for _, held := range overdue {
-		for from := queend.Offset(0); from != queend.NoOffset && !svc.Stopping(); {
+		for from := queend.Offset(0); from != queend.NoOffset && !svc.engine.Stopping(); {
 			var err error
 			from, err = svc.failSome(held, from)
 			if err != nil { // the lease cannot be renewed, so it expires
-				svc.LogFailure(slog.LevelError, "timeouts: reading a message failed", err)
+				svc.engine.LogFailure(slog.LevelError, "timeouts: reading a message failed", err)
 				break
 			}
 		}
@@ -80,7 +80,7 @@ func (svc *Service) TimeOut() {
 
 // findOverdue walks over the leases if one may have reached its limit. It releases the lock now and then.
 func (svc *Service) findOverdue() (overdue []heldBy) {
-	if !svc.Plans() || svc.Now() < svc.Timeouts.due {
+	if !svc.engine.Plans() || svc.engine.Now() < svc.Timeouts.due {
 		return nil
 	}
 	svc.Timeouts.due = state.Never
@@ -91,7 +91,7 @@ func (svc *Service) findOverdue() (overdue []heldBy) {
 	for lease, all := range svc.delivery.Leases() {
 		for _, at := range all {
 			held := heldBy{at, lease}
-			if limit := held.limit(svc.Now()); limit <= svc.Now() {
+			if limit := held.limit(svc.engine.Now()); limit <= svc.engine.Now() {
 				overdue = append(overdue, held)
 			} else {
 				next = min(next, limit)
@@ -99,15 +99,15 @@ func (svc *Service) findOverdue() (overdue []heldBy) {
 		}
 		seen++
 		if seen%moveStep == 0 {
-			svc.Unlocked(func() {})
+			svc.engine.Unlocked(func() {})
 		}
 	}
-	svc.Timeouts.checkAt(max(next, svc.Now()+shortestWalkPause+seen*walkPausePerLease))
+	svc.Timeouts.checkAt(max(next, svc.engine.Now()+shortestWalkPause+seen*walkPausePerLease))
 	return overdue
 }
 
 func (svc *Service) limitsSomeQueue() bool {
-	for _, q := range svc.State.Queues {
+	for _, q := range svc.state.Queues {
 		if q.Options.MaxRunSeconds > 0 {
 			return true
 		}
@@ -133,11 +133,11 @@ func (h heldBy) limit(now int64) int64 {
 func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offset, err error) {
 	a := svc.newAckPlan(held.Partition.Queue.Tenant, "")
 	defer a.release()
-	a.waitUntil(svc.Background)
-	err = svc.PlanFor(engine.TaskTimeouts, func() (done bool) {
+	a.waitUntil(svc.engine.Background)
+	err = svc.engine.PlanFor(engine.TaskTimeouts, func() (done bool) {
 		a.begin()
 		next = queend.NoOffset
-		exists := held.Partition.Listed && svc.State.Groups[held.Group.ID] == held.Group
+		exists := held.Partition.Listed && svc.state.Groups[held.Group.ID] == held.Group
 		if !exists || held.limit(a.rec.Timestamp) > a.rec.Timestamp {
 			return true
 		}

@@ -45,7 +45,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	}
 	size += riders.size() + resultBytes
 	if size > 0 {
-		release, err := svc.Admit(ctx, size)
+		release, err := svc.engine.Admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
 		}
@@ -59,7 +59,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	if err := x.run(); err != nil {
 		return TxnOutcome{}, err
 	}
-	return x.out, svc.Await(ctx, x.lsn)
+	return x.out, svc.engine.Await(ctx, x.lsn)
 }
 
 // transaction plans its acks and pushes into the same record.
@@ -103,7 +103,7 @@ func (x *transaction) pushedItems(yield func(*produce.PushItem) bool) {
 
 func (x *transaction) run() error {
 	var refused error
-	err := x.svc.Plan(func() (done bool) {
+	err := x.svc.engine.Plan(func() (done bool) {
 		done, refused = x.plan()
 		return done || refused != nil
 	}, x.load)
@@ -113,20 +113,20 @@ func (x *transaction) run() error {
 // plan commits or rolls back, unless it needs the disk. Acks are checked before pushes, and the
 // first rejection gives the reason (R114).
 func (x *transaction) plan() (done bool, err error) {
-	x.lsn = x.svc.Log.Last()
-	if x.pushes > 0 && x.svc.State.Maintenance {
+	x.lsn = x.svc.engine.Log.Last()
+	if x.pushes > 0 && x.svc.state.Maintenance {
 		return false, engine.Refuse(engine.CodeMaintenance, "push maintenance is on: transactions with a push are refused")
 	}
 	for it := range x.pushedItems {
 		if !it.Jobs {
 			continue
 		}
-		if err := x.svc.EnsureJobQueue(x.tenant, it.Queue); err != nil {
+		if err := x.svc.engine.EnsureJobQueue(x.tenant, it.Queue); err != nil {
 			return false, err
 		}
 	}
 	x.begin()
-	x.out = TxnOutcome{ID: x.svc.MintID(x.rec.Timestamp), Results: make([]TxnResult, len(x.ops))}
+	x.out = TxnOutcome{ID: x.svc.engine.MintID(x.rec.Timestamp), Results: make([]TxnResult, len(x.ops))}
 	reason, text := x.checkShape()
 	if reason == "" {
 		reason, text = x.planAcks()
@@ -152,7 +152,7 @@ func (x *transaction) plan() (done bool, err error) {
 	}
 	if reason != "" {
 		x.out.Reason, x.out.Error, x.out.Results = reason, text, nil
-		x.lsn = x.svc.CommitWithTime(state.NewRecord(x.rec.Timestamp)) // the reason may be an expired lease
+		x.lsn = x.svc.engine.CommitWithTime(state.NewRecord(x.rec.Timestamp)) // the reason may be an expired lease
 		return true, nil
 	}
 	x.rec.Totals.Transactions++

@@ -16,7 +16,7 @@ const keyPause = 5 * state.Minute
 func (p *popPlan) decryptable(c *candidate) int {
 	encrypts := c.partition.Queue.Options.EncryptionEnabled
 	for i := range c.msgs {
-		if p.svc.Undecryptable(encrypts, &c.msgs[i]) {
+		if p.svc.engine.Undecryptable(encrypts, &c.msgs[i]) {
 			return i
 		}
 	}
@@ -26,8 +26,8 @@ func (p *popPlan) decryptable(c *candidate) int {
 // holdBack is the verdict on a candidate whose next message no key decrypts.
 func (p *popPlan) holdBack(c *candidate, at queend.Offset) popVerdict {
 	c.msgs = nil
-	markDamaged(c.group, c.partition, p.svc.MessageKeyRefusal(c.partition.Queue.Name, c.partition.Name, at))
-	p.svc.delivery.Arm(c.partition, c.group, p.svc.Now()+keyPause)
+	markDamaged(c.group, c.partition, p.svc.engine.MessageKeyRefusal(c.partition.Queue.Name, c.partition.Name, at))
+	p.svc.delivery.Arm(c.partition, c.group, p.svc.engine.Now()+keyPause)
 	if p.req.Pinned { // it does not use the ready queue, and would read the message again and again
 		p.heldBack = append(p.heldBack, c.partition)
 	}

@@ -53,8 +53,8 @@ func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 		return popVerdict{action: a}
 	}
 	c.msgs = p.visibleOnly(c)
-	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition) {
-		v.unwanted = p.splitUnwanted(c, p.svc.Now())
+	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.state.HasCancels(c.partition) {
+		v.unwanted = p.splitUnwanted(c, p.svc.engine.Now())
 	}
 	next := c.from
 	if n := len(v.unwanted); n > 0 {

@@ -32,8 +32,8 @@ func (s *settling) reported(committed queend.Offset, verdicts []verdict) (all []
 // key, because the message may be from a time when its queue was encrypted, which only a read can tell.
 func (svc *Service) storedError(text string, opts *state.Options) string {
 	text = delivery.Shorten(text, maxStoredError)
-	if svc.Keys.HasKey || opts.EncryptionEnabled {
-		return svc.Keys.EncryptText(text)
+	if svc.engine.Keys.HasKey || opts.EncryptionEnabled {
+		return svc.engine.Keys.EncryptText(text)
 	}
 	return text
 }

@@ -12,15 +12,15 @@ import (
 func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bool, error) {
 	var lsn queend.LSN
 	found := false
-	svc.Locked(func() {
-		rec := svc.Begin()
-		if dl := svc.State.DeadLetters[id]; dl != nil && dl.Queue.Tenant == tenant {
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
+		if dl := svc.state.DeadLetters[id]; dl != nil && dl.Queue.Tenant == tenant {
 			found = true
 			rec.Add(&state.DeadLetterGone{ID: id})
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return found, svc.Await(ctx, lsn)
+	return found, svc.engine.Await(ctx, lsn)
 }
 
 // DeleteAddress removes one message's dead letters in all groups, and returns their number (S6).
@@ -29,22 +29,22 @@ func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID que
 	n := 0
 	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
 		var all []*state.DeadLetter
-		if p := svc.State.PartitionByUUID(partitionUUID); p != nil && p.Queue.Tenant == tenant {
+		if p := svc.state.PartitionByUUID(partitionUUID); p != nil && p.Queue.Tenant == tenant {
 			if all, ready = svc.At(lookup, p, txn); !ready {
 				return false
 			}
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, dl := range all {
 			rec.Add(&state.DeadLetterGone{ID: dl.ID})
 		}
-		n, lsn = len(all), svc.Commit(rec)
+		n, lsn = len(all), svc.engine.Commit(rec)
 		return true
 	})
 	if err != nil {
 		return 0, err
 	}
-	return n, svc.Await(ctx, lsn)
+	return n, svc.engine.Await(ctx, lsn)
 }
 
 // DeleteDeadLetters removes all matches of a query, ignoring Limit and Offset, and returns their
@@ -54,21 +54,21 @@ func (svc *Service) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery
 	if err != nil {
 		return 0, err
 	}
-	return svc.DeleteSelection(selection), svc.AwaitAll(ctx)
+	return svc.DeleteSelection(selection), svc.engine.AwaitAll(ctx)
 }
 
 // DeleteSelection removes a selection, one batch per record, and returns the number removed.
 func (svc *Service) DeleteSelection(selection Selection) (n int) {
 	for some := range selection.Batches() {
-		svc.Locked(func() {
-			rec := svc.Begin()
+		svc.engine.Locked(func() {
+			rec := svc.engine.Begin()
 			for _, dl := range some {
-				if svc.State.DeadLetters[dl.ID] == dl {
+				if svc.state.DeadLetters[dl.ID] == dl {
 					n++
 					rec.Add(&state.DeadLetterGone{ID: dl.ID})
 				}
 			}
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 	}
 	return n

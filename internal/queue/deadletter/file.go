@@ -22,7 +22,7 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 	if q.DeadLetterPartition != nil {
 		slot.Partition, slot.Next = q.DeadLetterPartition.ID, q.DeadLetterPartition.End
 	} else {
-		ev := svc.NewPartition(rec, q.ID, state.DeadLetterPartitionName)
+		ev := svc.engine.NewPartition(rec, q.ID, state.DeadLetterPartitionName)
 		slot.Partition, ev.Internal = ev.ID, true
 		rec.Add(ev)
 	}
@@ -37,16 +37,16 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 // and returns its id. The caller moves the group's cursor in the same record.
 func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f *Entry) queend.ID {
 	m := f.Message
-	m.ID, m.TTLSeconds = svc.MintID(rec.Timestamp), 0 // neither it nor its replay expires (FL45)
+	m.ID, m.TTLSeconds = svc.engine.MintID(rec.Timestamp), 0 // neither it nor its replay expires (FL45)
 	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{
 		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Payload: f.Message.Payload,
-		Text: f.Text, LastError: svc.Keys.DecryptText(f.LastError),
+		Text: f.Text, LastError: svc.engine.Keys.DecryptText(f.LastError),
 	})
 	svc.noteFiled(rec, group, p, f)
 	rec.Totals.DeadLetters++
 	byConsumer := f.Text != Expired && f.Message.Offset != queend.NoOffset // that of a timer has no offset
 	if byConsumer {
-		svc.NoteDeadGrowth(p.Queue.ID, 0)
+		svc.engine.NoteDeadGrowth(p.Queue.ID, 0)
 	}
 	return m.ID
 }
@@ -56,7 +56,7 @@ func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f 
 func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
 	slot := svc.nextDeadLetterSlot(rec, p.Queue)
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
-		body.Text, body.LastError = svc.Keys.EncryptText(body.Text), svc.Keys.EncryptText(body.LastError)
+		body.Text, body.LastError = svc.engine.Keys.EncryptText(body.Text), svc.engine.Keys.EncryptText(body.LastError)
 	}
 	m.Payload = body.encode()
 	rec.AddMessage(slot.Partition, slot.Next, m)

@@ -27,7 +27,7 @@ func (svc *Service) noteFiled(rec *state.Record, group string, p *state.Partitio
 		kind = outcome.Expired
 	}
 	if g := ownerOf(p.Queue, group); g != nil {
-		outcome.For(svc.Engine, rec, g).Add(outcome.Entry{
+		outcome.For(svc.engine, rec, g).Add(outcome.Entry{
 			Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID),
 			Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 		})
@@ -36,11 +36,13 @@ func (svc *Service) noteFiled(rec *state.Record, group string, p *state.Partitio
 
 // findFirst returns the job of the chosen dead letter, and the job that it was before its first replay.
 func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, ready bool) {
-	own = outcome.JobAt(r.svc.State.Partitions.Get(r.chosen.Partition), r.chosen.Offset, r.out.OriginalTxn)
+	own = outcome.JobAt(r.svc.state.Partitions.Get(r.chosen.Partition), r.chosen.Offset, r.out.OriginalTxn)
 	if !r.replayedBefore {
 		return own, own, true
 	}
-	entries := outcome.Reader{State: r.svc.State, Lookup: r.lookup, Messages: r.links, Now: r.svc.Now(), Ready: true}
+	entries := outcome.Reader{
+		State: r.svc.state, Lookup: r.lookup, Messages: r.links, Now: r.svc.engine.Now(), Ready: true,
+	}
 	return own, entries.First(g, own), entries.Ready
 }
 
@@ -54,5 +56,5 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 	for i, job := range from {
 		links[i] = outcome.Entry{Kind: outcome.Replayed, Job: job, First: first, To: to}
 	}
-	outcome.For(r.svc.Engine, rec, g).Add(links...)
+	outcome.For(r.svc.engine, rec, g).Add(links...)
 }

@@ -70,22 +70,22 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 	if err != nil {
 		return page, err
 	}
-	return page, svc.AwaitAll(ctx)
+	return page, svc.engine.AwaitAll(ctx)
 }
 
 // readDeadLetters passes decrypted dead letters to visit until it returns false. It reads a few at
 // a time, and skips those that were removed meanwhile.
 func (svc *Service) readDeadLetters(ctx context.Context, all []*state.DeadLetter, visit func(DeadLetter) bool) error {
 	return store.ReadEach(ctx, svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
-		d.Payload, d.Encrypted = svc.Keys.Decrypt(d.Payload)
-		d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
+		d.Payload, d.Encrypted = svc.engine.Keys.Decrypt(d.Payload)
+		d.Error, d.LastError = svc.engine.Keys.DecryptText(d.Error), svc.engine.Keys.DecryptText(d.LastError)
 		return visit(d)
 	})
 }
 
 // storedDeadLetter adapts Read to store.ReadEach.
 func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageLoader, dl *state.DeadLetter) (d DeadLetter, found, ready bool) {
-	if svc.State.DeadLetters[dl.ID] != dl {
+	if svc.state.DeadLetters[dl.ID] != dl {
 		return d, false, true
 	}
 	d, _, found, ready = svc.Read(messages, dl)
@@ -95,7 +95,7 @@ func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageL
 // Read returns a dead letter without decrypting it. ready is false if messages must load first,
 // and found is false if its queue is being deleted. The caller holds the lock.
 func (svc *Service) Read(messages *store.MessageLoader, dl *state.DeadLetter) (d DeadLetter, m segment.Message, found, ready bool) {
-	p := svc.State.Partitions.Get(dl.Partition)
+	p := svc.state.Partitions.Get(dl.Partition)
 	if dl.Queue.DeadLetterPartition == nil || p == nil {
 		return d, m, false, true
 	}
@@ -130,7 +130,7 @@ func (svc *Service) At(lookup *store.IDLookup, p *state.Partition, txn []byte) (
 		if !m.Found {
 			break
 		}
-		if dl := svc.State.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
+		if dl := svc.state.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
 			found = append(found, dl)
 		}
 		lo = m.Offset + 1

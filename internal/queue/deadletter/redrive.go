@@ -22,7 +22,8 @@ import (
 
 // Redriver starts, lists, cancels and runs tasks. It is safe for concurrent use.
 type Redriver struct {
-	*engine.Engine
+	engine      *engine.Engine
+	state       *state.State
 	store       *store.Store
 	scanner     *store.Scanner
 	producer    *produce.Service
@@ -40,7 +41,7 @@ func NewRedriver(
 	e *engine.Engine, st *store.Store, scanner *store.Scanner, producer *produce.Service, letters *Service,
 ) *Redriver {
 	return &Redriver{
-		Engine: e, store: st, scanner: scanner, producer: producer, deadLetters: letters,
+		engine: e, state: e.State, store: st, scanner: scanner, producer: producer, deadLetters: letters,
 		Signal: make(chan struct{}, 1),
 	}
 }
@@ -59,14 +60,15 @@ func (svc *Redriver) Start(ctx context.Context, tenant queend.ID, source string,
 		if h.isRunning() {
 			return errRunning
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		if h.queue.Groups[state.QueueMode] == nil {
 			all := state.Subscription{Mode: "all", Seed: state.BeforeAll}
-			if err := svc.AddGroupSet(rec, svc.NewGroup(rec, h.queue.ID, state.QueueMode, all, false)); err != nil {
+			if err := svc.engine.AddGroupSet(rec,
+				svc.engine.NewGroup(rec, h.queue.ID, state.QueueMode, all, false)); err != nil {
 				return err
 			}
 		}
-		task.ID, task.Started, task.Status = svc.MintID(rec.Timestamp).String(), rec.Timestamp, running
+		task.ID, task.Started, task.Status = svc.engine.MintID(rec.Timestamp).String(), rec.Timestamp, running
 		h.tasks = slices.Insert(h.tasks[:min(len(h.tasks), maxTasks-1)], 0, task)
 		return svc.save(rec, h)
 	})
@@ -103,8 +105,8 @@ func (svc *Redriver) Cancel(ctx context.Context, tenant queend.ID, source, id st
 // withHistory calls use under the lock, and waits until all that it has seen or changed is durable.
 func (svc *Redriver) withHistory(ctx context.Context, tenant queend.ID, source string, use func(*history) error) error {
 	var err error
-	svc.Locked(func() {
-		q := svc.State.Queue(tenant, source)
+	svc.engine.Locked(func() {
+		q := svc.state.Queue(tenant, source)
 		if q == nil || q.IsInternal() {
 			err = engine.NoSuchQueue(source)
 			return
@@ -114,5 +116,5 @@ func (svc *Redriver) withHistory(ctx context.Context, tenant queend.ID, source s
 			err = use(h)
 		}
 	})
-	return cmp.Or(svc.AwaitAll(ctx), err)
+	return cmp.Or(svc.engine.AwaitAll(ctx), err)
 }

@@ -44,7 +44,7 @@ func (r *run) advance(s *sweep, to queend.Offset) {
 
 // seekJob takes the sweep past the jobs that are done or in flight, which need not be read, and returns where it is.
 func (r *run) seekJob(from place) queend.Offset {
-	s, now, skipped := from.sweep, r.svc.Now(), 0
+	s, now, skipped := from.sweep, r.svc.engine.Now(), 0
 	r.advance(s, from.Next)
 	next := from.Untouched()
 	for span := range from.Cursor.Jobs().Overlapping(s.next, s.end) {
@@ -87,7 +87,7 @@ func (r *run) moveJob(from place, m *segment.Message) (goOn bool) {
 	if job.Done || from.partition.CountFor(from.group.Name, m.Offset, m.Offset+1) == 0 {
 		return true
 	}
-	if job.Leased(r.svc.Now()) { // its receiver may yet delete it
+	if job.Leased(r.svc.engine.Now()) { // its receiver may yet delete it
 		from.sweep.waits = true
 		return true
 	}

@@ -42,7 +42,7 @@ type run struct {
 func (svc *Redriver) Run() (failure error) {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	for again := true; again && svc.Plans() && !svc.Stopping(); {
+	for again := true; again && svc.engine.Plans() && !svc.engine.Stopping(); {
 		again = false
 		runs, err := svc.findRuns()
 		failure = cmp.Or(failure, err)
@@ -59,9 +59,9 @@ func (svc *Redriver) findRuns() (all []*run, err error) {
 	space := state.Key{Tenant: state.DefaultTenant, Space: tasksSpace}
 	known := svc.runs
 	svc.runs = map[int64]*run{}
-	svc.LockedFor(engine.TaskRedrive, func() {
-		rec := svc.Begin()
-		for row := range svc.State.Rows.WithPrefix(space, "") {
+	svc.engine.LockedFor(engine.TaskRedrive, func() {
+		rec := svc.engine.Begin()
+		for row := range svc.state.Rows.WithPrefix(space, "") {
 			r := known[row.Version]
 			if row.Expires == state.Never && (r == nil || !r.isCurrent()) {
 				var failure error
@@ -72,7 +72,7 @@ func (svc *Redriver) findRuns() (all []*run, err error) {
 				all, svc.runs[row.Version] = append(all, r), r
 			}
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 	return all, err
 }
@@ -84,12 +84,12 @@ func (svc *Redriver) resume(rec *state.Record, row *state.Row) (*run, error) {
 		return nil, err
 	}
 	id := queend.QueueID(number)
-	if svc.State.Queues[id] == nil {
+	if svc.state.Queues[id] == nil {
 		rec.Add(&state.RowGone{Key: row.Key})
 		rec.Add(&state.RowGone{Key: keyOf(countSpace, id)})
 		return nil, nil
 	}
-	h, err := svc.load(svc.State.Queues[id])
+	h, err := svc.load(svc.state.Queues[id])
 	if err != nil {
 		return nil, err
 	}
@@ -98,17 +98,17 @@ func (svc *Redriver) resume(rec *state.Record, row *state.Row) (*run, error) {
 
 // isCurrent reports whether the task is still running, and its queue exists. The caller holds the lock.
 func (r *run) isCurrent() bool {
-	s, q := r.svc.State, r.history.queue
+	s, q := r.svc.state, r.history.queue
 	row, _ := s.Rows.Get(keyOf(tasksSpace, q.ID))
 	return row.Version == r.version && s.Queues[q.ID] == q
 }
 
 // group returns the group whose messages move, or nil if none may move now. The caller holds the lock.
 func (r *run) group() *state.Group {
-	s, g := r.svc.State, r.history.queue.Groups[state.QueueMode]
-	heldBack := s.Maintenance || s.PopMaintenance || s.Held() || r.svc.DiskRefusal() != nil
-	frozen := r.svc.FrozenUntil(r.history.queue.QueueKey) != nil
-	if heldBack || frozen || g == nil || g.Paused(r.svc.Now()) || !r.isCurrent() {
+	s, g := r.svc.state, r.history.queue.Groups[state.QueueMode]
+	heldBack := s.Maintenance || s.PopMaintenance || s.Held() || r.svc.engine.DiskRefusal() != nil
+	frozen := r.svc.engine.FrozenUntil(r.history.queue.QueueKey) != nil
+	if heldBack || frozen || g == nil || g.Paused(r.svc.engine.Now()) || !r.isCurrent() {
 		return nil
 	}
 	return g
@@ -120,7 +120,7 @@ func (r *run) turn() (advanced bool, err error) {
 		return false, err
 	}
 	var left budget
-	r.svc.LockedFor(engine.TaskRedrive, func() { left = r.budget() })
+	r.svc.engine.LockedFor(engine.TaskRedrive, func() { left = r.budget() })
 	passed, pending := r.passed+r.swept, len(r.pending)
 	for visits := min(pending, turnMessages); visits > 0 && left.remains() && err == nil; visits-- {
 		var done bool
@@ -132,8 +132,8 @@ func (r *run) turn() (advanced bool, err error) {
 		}
 		r.pending = r.pending[1:]
 	}
-	r.svc.LockedFor(engine.TaskRedrive, func() { err = cmp.Or(err, r.endIfOver()) })
-	err = cmp.Or(err, r.svc.Log.Wait(context.Background(), r.svc.Log.Last()))
+	r.svc.engine.LockedFor(engine.TaskRedrive, func() { err = cmp.Or(err, r.endIfOver()) })
+	err = cmp.Or(err, r.svc.engine.Log.Wait(context.Background(), r.svc.engine.Log.Last()))
 	advanced = r.passed+r.swept > passed || len(r.pending) < pending
 	return advanced && err == nil, err
 }
@@ -169,7 +169,7 @@ func (b *budget) remains() bool { return b.messages > 0 && b.bytes > 0 }
 
 // budget begins a turn. The caller holds the lock.
 func (r *run) budget() budget {
-	if second := (r.svc.Now() - r.Started) / state.Second; second != r.second {
+	if second := (r.svc.engine.Now() - r.Started) / state.Second; second != r.second {
 		r.second, r.movedBefore = second, r.Moved
 	}
 	switch {
@@ -191,7 +191,7 @@ func (r *run) endIfOver() error {
 		return r.svc.end(r.history, failed, r.refusal)
 	case r.history.queue.Groups[state.QueueMode] == nil:
 		return r.svc.end(r.history, failed, "The default group of the source queue was deleted.")
-	case r.svc.Now() > r.Started+maxTaskTime:
+	case r.svc.engine.Now() > r.Started+maxTaskTime:
 		return r.svc.end(r.history, failed, "The task has not ended within 36 hours.")
 	}
 	return nil

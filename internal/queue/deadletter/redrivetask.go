@@ -61,12 +61,12 @@ func (h *history) isRunning() bool { return len(h.tasks) > 0 && h.tasks[0].IsRun
 // load reads the rows of a queue. The caller holds the lock, as for save and end.
 func (svc *Redriver) load(q *state.Queue) (*history, error) {
 	h := &history{queue: q}
-	row, found := svc.State.Rows.Get(keyOf(tasksSpace, q.ID))
-	if !found || !row.Live(svc.Now()) {
+	row, found := svc.state.Rows.Get(keyOf(tasksSpace, q.ID))
+	if !found || !row.Live(svc.engine.Now()) {
 		return h, nil
 	}
 	err := json.Unmarshal([]byte(row.Value), &h.tasks)
-	count, found := svc.State.Rows.Get(keyOf(countSpace, q.ID))
+	count, found := svc.state.Rows.Get(keyOf(countSpace, q.ID))
 	if err == nil && found && h.isRunning() {
 		h.tasks[0].Moved, err = strconv.ParseInt(count.Value, 10, 64)
 	}
@@ -87,8 +87,8 @@ func (svc *Redriver) save(rec *state.Record, h *history) error {
 		expires = rec.Timestamp + historyTime
 		rec.Add(&state.RowGone{Key: keyOf(countSpace, h.queue.ID)})
 	}
-	rec.Add(svc.State.NewRow(rec, keyOf(tasksSpace, h.queue.ID), string(value), expires))
-	svc.Commit(rec)
+	rec.Add(svc.state.NewRow(rec, keyOf(tasksSpace, h.queue.ID), string(value), expires))
+	svc.engine.Commit(rec)
 	return nil
 }
 
@@ -96,5 +96,5 @@ func (svc *Redriver) save(rec *state.Record, h *history) error {
 func (svc *Redriver) end(h *history, status, failure string) error {
 	task := &h.tasks[0]
 	task.Status, task.Failure, task.Origins = status, failure, nil
-	return svc.save(svc.Begin(), h)
+	return svc.save(svc.engine.Begin(), h)
 }

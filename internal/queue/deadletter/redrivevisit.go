@@ -31,7 +31,7 @@ func (r *run) visit(id queend.PartitionID, left *budget) (done bool, err error) 
 	for i := range msgs {
 		size += int64(len(msgs[i].Payload) + len(msgs[i].Headers))
 	}
-	release, err := r.svc.Admit(context.Background(), size)
+	release, err := r.svc.engine.Admit(context.Background(), size)
 	if err != nil {
 		return false, err
 	}
@@ -64,7 +64,7 @@ func (p place) pass(rec *state.Record, m *segment.Message) {
 // at calls use under the lock, unless no message may move now or the partition is gone.
 func (r *run) at(id queend.PartitionID, use func(place)) (gone bool, err error) {
 	err = r.svc.store.NewLookup().For(engine.TaskRedrive).Plan(func(lookup *store.IDLookup) bool {
-		p, g := r.svc.State.Partitions.Get(id), r.group()
+		p, g := r.svc.state.Partitions.Get(id), r.group()
 		gone = p == nil
 		if gone || g == nil {
 			return true
@@ -112,7 +112,7 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 			continue
 		case m.Time > r.Started: // it may have been moved and failed again, so that the task would never end
 			return true
-		case from.Cursor.Leased(r.svc.Now()): // its receiver may yet delete it
+		case from.Cursor.Leased(r.svc.engine.Now()): // its receiver may yet delete it
 			return false
 		}
 		refusal, full := r.move(from, m)
@@ -132,14 +132,14 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
-	if annotation, cancelled := svc.State.CancelOf(from.partition, from.group, m.Offset); cancelled {
-		rec, job := svc.Begin(), from.Standing(from.partition, m.Offset)
-		outcome.For(svc.Engine, rec, from.group).Add(outcome.CancelledBy(&annotation, from.partition, &job))
+	if annotation, cancelled := svc.state.CancelOf(from.partition, from.group, m.Offset); cancelled {
+		rec, job := svc.engine.Begin(), from.Standing(from.partition, m.Offset)
+		outcome.For(svc.engine, rec, from.group).Add(outcome.CancelledBy(&annotation, from.partition, &job))
 		from.pass(rec, m)
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		return "", false
 	}
-	if state.Expiry(m) <= svc.Now() {
+	if state.Expiry(m) <= svc.engine.Now() {
 		r.expire(from, m)
 		return "", false
 	}
@@ -150,10 +150,10 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 		return "CouldNotDetermineMessageSource", false
 	case r.Destination == "" && !slices.Contains(r.Origins, home):
 		return "A message is from a queue that no longer has this dead-letter queue, or that the token may not use.", false
-	case svc.State.Queue(source.Tenant, destination) == nil:
+	case svc.state.Queue(source.Tenant, destination) == nil:
 		return "AWS.SimpleQueueService.NonExistentQueue", false
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	err := svc.producer.PlanReturn(rec, from.partition, m, destination, header.AddOriginalID(headers, m.ID))
 	if errors.Is(err, produce.ErrNoRoom) {
 		return "", true
@@ -161,24 +161,24 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 		return err.Error(), false
 	}
 	from.pass(rec, m)
-	outcome.For(svc.Engine, rec, from.group).AddRange(outcome.Skipped, from.partition.ID, m.Offset, m.Offset+1)
+	outcome.For(svc.engine, rec, from.group).AddRange(outcome.Skipped, from.partition.ID, m.Offset, m.Offset+1)
 	r.Moved++
-	rec.Add(svc.State.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
-	svc.Commit(rec)
+	rec.Add(svc.state.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
+	svc.engine.Commit(rec)
 	return "", false
 }
 
 // expire passes a message whose lifetime is over, as a claim would. A move would bring it back to life.
 func (r *run) expire(from place, m *segment.Message) {
-	rec := r.svc.Begin()
+	rec := r.svc.engine.Begin()
 	if from.partition.Queue.Options.FileExpired {
 		letter := Entry{Message: *m, Failure: Failure{At: m.Offset, Text: Expired}}
 		r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
 	} else {
 		job := outcome.JobAt(from.partition, m.Offset, m.TxnID)
-		outcome.For(r.svc.Engine, rec, from.group).Add(outcome.Entry{Kind: outcome.Expired, Job: job})
+		outcome.For(r.svc.engine, rec, from.group).Add(outcome.Entry{Kind: outcome.Expired, Job: job})
 	}
 	from.pass(rec, m)
 	delivery.Of(from.group).Expired++
-	r.svc.Commit(rec)
+	r.svc.engine.Commit(rec)
 }

@@ -77,7 +77,7 @@ func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to Rep
 func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte, to ReplayTarget, producer *string) (Replayed, error) {
 	r := &replay{svc: svc, tenant: tenant, producer: producer, to: to, freshTxnID: true}
 	r.find = func(lookup *store.IDLookup) (*state.DeadLetter, bool) {
-		p := svc.State.PartitionByUUID(partitionUUID)
+		p := svc.state.PartitionByUUID(partitionUUID)
 		if p == nil || p.Queue.Tenant != tenant {
 			return nil, true
 		}
@@ -92,7 +92,7 @@ func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID q
 
 func (svc *Service) replayOf(tenant, id queend.ID, producer *string) *replay {
 	return &replay{svc: svc, tenant: tenant, producer: producer, find: func(*store.IDLookup) (*state.DeadLetter, bool) {
-		dl := svc.State.DeadLetters[id]
+		dl := svc.state.DeadLetters[id]
 		if dl == nil || dl.Queue.Tenant != tenant {
 			return nil, true
 		}
@@ -104,7 +104,7 @@ func (r *replay) runAndAwait(ctx context.Context) (Replayed, error) {
 	if err := r.run(ctx); err != nil {
 		return r.out, err
 	}
-	return r.out, r.svc.Await(ctx, r.lsn)
+	return r.out, r.svc.engine.Await(ctx, r.lsn)
 }
 
 // run performs the replay without waiting for r.lsn to be durable.
@@ -124,7 +124,7 @@ func (r *replay) run(ctx context.Context) error {
 	var step replayStep
 	var stored []byte
 	var refused error
-	err := r.svc.Plan(func() bool {
+	err := r.svc.engine.Plan(func() bool {
 		step, stored, refused = r.plan()
 		return refused != nil || step == replayDone
 	}, func() error {
@@ -149,8 +149,8 @@ const (
 // plan makes one attempt under the lock. With replayPrepare it returns the stored payload.
 func (r *replay) plan() (replayStep, []byte, error) {
 	svc := r.svc
-	r.lsn = svc.Log.Last()
-	if svc.State.Maintenance {
+	r.lsn = svc.engine.Log.Last()
+	if svc.state.Maintenance {
 		return 0, nil, engine.ErrPushMaintenance
 	}
 	dl, ready := r.find(r.lookup)
@@ -201,7 +201,7 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	switch {
 	case r.item.Queue != d.Queue: // it is a new job there (J2)
 		origin.TxnID = nil
-	case origin.TxnID == nil && r.svc.IsUpgraded():
+	case origin.TxnID == nil && r.svc.engine.IsUpgraded():
 		origin.TxnID = []byte(d.TxnID)
 	}
 	r.item.Headers = header.AddOrigin(own, origin)
@@ -219,7 +219,7 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 // place decides the partition of the item. It is the original's, but a job returns to its pool, where its
 // priority decides. The item then has the name by which filters know that pool.
 func (r *replay) place(dl *state.DeadLetter) {
-	to := r.svc.State.Queue(r.tenant, r.item.Queue)
+	to := r.svc.state.Queue(r.tenant, r.item.Queue)
 	becomesJob := to != nil && to.Options.Parallel
 	isJob := becomesJob || dl.Queue.Options.Parallel
 	pool, inPool := state.JobPool(r.item.Partition)
@@ -241,11 +241,11 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	payload := []byte(r.to.Payload)
 	if len(payload) == 0 {
 		var decrypted bool
-		payload, decrypted = r.svc.Keys.Decrypt(stored)
+		payload, decrypted = r.svc.engine.Keys.Decrypt(stored)
 		switch {
 		case decrypted || !encryption.IsEnvelope(stored):
 		case r.byBroker:
-			return r.svc.KeyRefusal("the payload of a dead letter")
+			return r.svc.engine.KeyRefusal("the payload of a dead letter")
 		default:
 			produce.MarkEncrypted(&r.item, false)
 		}
@@ -258,7 +258,7 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 		r.releaseBudget()
 		r.releaseBudget = nil
 	}
-	release, err := r.svc.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
+	release, err := r.svc.engine.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
 	r.releaseBudget = release
 	return err
 }
@@ -270,7 +270,7 @@ func (r *replay) checkFilter() error {
 		return nil
 	}
 	m := segment.Message{TxnID: r.item.TxnID, Headers: r.item.Headers, Payload: r.item.Payload}
-	if r.freshTxnID && r.filter.ReadsTxnID() || !r.svc.Matches(r.filter, r.item.Queue, r.item.Partition, &m) { // a fresh id is not known yet
+	if r.freshTxnID && r.filter.ReadsTxnID() || !r.svc.engine.Matches(r.filter, r.item.Queue, r.item.Partition, &m) { // a fresh id is not known yet
 		return errPassedOver
 	}
 	// Matches has decrypted the payload if it could. A claim does not if the push encrypts it once more.
@@ -296,7 +296,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 			return replayRead, nil, nil
 		}
 	}
-	rec := r.svc.Begin()
+	rec := r.svc.engine.Begin()
 	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
 	if !ready {
 		return replayRead, nil, nil
@@ -321,6 +321,6 @@ func (r *replay) move() (replayStep, []byte, error) {
 	if r.to.OnlyGroup {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}
-	r.lsn = r.svc.Commit(rec)
+	r.lsn = r.svc.engine.Commit(rec)
 	return replayDone, nil, nil
 }

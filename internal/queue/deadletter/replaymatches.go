@@ -42,7 +42,7 @@ func (svc *Service) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySu
 		left = defaultReplayLimit
 	}
 	if req.DryRun {
-		return sum, svc.AwaitAll(ctx)
+		return sum, svc.engine.AwaitAll(ctx)
 	}
 	messages := svc.store.NewLoader(&store.Patience{Context: ctx})
 	for some := range selection.Batches() {
@@ -56,23 +56,23 @@ func (svc *Service) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySu
 			if stop := sum.count(r, err); stop && sum.Replayed == 0 {
 				return sum, err
 			} else if stop {
-				return sum, svc.AwaitAll(ctx)
+				return sum, svc.engine.AwaitAll(ctx)
 			}
 			if err != errPassedOver { // those stay the oldest, and would use up the limit of every call
 				left--
 			}
 			if left == 0 || err == errPassedOver && ctx.Err() != nil {
-				return sum, svc.AwaitAll(ctx)
+				return sum, svc.engine.AwaitAll(ctx)
 			}
 		}
 	}
-	return sum, svc.AwaitAll(ctx)
+	return sum, svc.engine.AwaitAll(ctx)
 }
 
 // readAhead loads the first of some dead letters, and with it the next ones, which usually share
 // its compressed block.
 func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadLetter) error {
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		internal := some[0].Queue.DeadLetterPartition
 		if internal == nil {
 			return

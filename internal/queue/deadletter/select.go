@@ -22,18 +22,18 @@ type Selection struct {
 
 // selectDeadLetters resolves a query. Dead letters that are filed later are not part of it.
 func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (Selection, error) {
-	s := Selection{svc: svc, list: &svc.State.DeadLetterIndex.DeadLetterList}
-	s.From, s.to = svc.State.Clock.Steady(query.From), svc.State.Clock.Steady(query.To)
+	s := Selection{svc: svc, list: &svc.state.DeadLetterIndex.DeadLetterList}
+	s.From, s.to = svc.state.Clock.Steady(query.From), svc.state.Clock.Steady(query.To)
 	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
 	scope := engine.ScopeOf(ctx)
 	mayBePool := query.Partition != "" && state.IsPoolName(query.Partition)
 	var search *state.DeadLetterSearch
-	svc.Locked(func() {
-		if s.to == 0 || s.to > svc.State.LastTimestamp {
-			s.to = svc.State.LastTimestamp + 1
+	svc.engine.Locked(func() {
+		if s.to == 0 || s.to > svc.state.LastTimestamp {
+			s.to = svc.state.LastTimestamp + 1
 		}
 		if query.Queue != nil {
-			q := svc.State.Queue(query.Tenant, *query.Queue)
+			q := svc.state.Queue(query.Tenant, *query.Queue)
 			if q == nil {
 				s.list = &state.DeadLetterList{}
 				return
@@ -46,7 +46,7 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 			// It is not cached, because the filter includes neither the scope nor the options of each queue.
 			search = &state.DeadLetterSearch{Filter: filter}
 		} else if filter.Queue == 0 || filter != (state.DeadLetterFilter{Tenant: query.Tenant, Queue: filter.Queue}) {
-			search = svc.State.DeadLetterIndex.Search(filter)
+			search = svc.state.DeadLetterIndex.Search(filter)
 		}
 	})
 	if search == nil {
@@ -64,7 +64,7 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 	for ctx.Err() == nil {
 		var some []*state.DeadLetter
 		var last *state.DeadLetter
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			if some = source.After(s.Examined, store.BulkScanStep); len(some) > 0 && some[0].FailedAt < until {
 				last = some[len(some)-1]
 				some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !svc.matches(&s.Filter, dl) })
@@ -80,9 +80,9 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		if err != nil {
 			return err
 		}
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for _, dl := range some {
-				if svc.State.DeadLetters[dl.ID] == dl {
+				if svc.state.DeadLetters[dl.ID] == dl {
 					s.Matches.Add(dl)
 				}
 			}
@@ -102,7 +102,7 @@ func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) boo
 	if f.Partition == "" {
 		return true
 	}
-	p := svc.State.Partitions.Get(dl.Partition)
+	p := svc.state.Partitions.Get(dl.Partition)
 	if p == nil {
 		return false
 	}
@@ -123,7 +123,7 @@ func (svc *Service) keepByError(ctx context.Context, some []*state.DeadLetter, t
 	}
 	matching := map[queend.ID]bool{}
 	err := store.ReadEach(ctx, svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
-		if strings.Contains(svc.Keys.DecryptText(d.Error), text) || strings.Contains(svc.Keys.DecryptText(d.LastError), text) {
+		if strings.Contains(svc.engine.Keys.DecryptText(d.Error), text) || strings.Contains(svc.engine.Keys.DecryptText(d.LastError), text) {
 			matching[d.ID] = true
 		}
 		return true
@@ -133,7 +133,7 @@ func (svc *Service) keepByError(ctx context.Context, some []*state.DeadLetter, t
 
 // page returns a page of the selection, the newest first, and the size of the selection.
 func (s *Selection) page(limit, offset int) (some []*state.DeadLetter, total int) {
-	s.svc.Locked(func() {
+	s.svc.engine.Locked(func() {
 		first, end := s.list.CountBefore(s.From), s.list.CountBefore(s.to)
 		total = max(end-first, 0)
 		for i := end - 1 - max(offset, 0); i >= first && len(some) < limit; i-- {
@@ -150,7 +150,7 @@ func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 		last := &state.DeadLetter{FailedAt: s.From, StoredAt: math.MinInt64}
 		for {
 			var some []*state.DeadLetter
-			s.svc.Locked(func() { some = s.list.After(last, store.BulkScanStep) })
+			s.svc.engine.Locked(func() { some = s.list.After(last, store.BulkScanStep) })
 			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return dl.FailedAt >= s.to })
 			if len(some) == 0 {
 				return
@@ -166,6 +166,6 @@ func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 // OfQueue selects the dead letters that a queue has now.
 func (svc *Service) OfQueue(q *state.Queue) Selection {
 	s := Selection{svc: svc, list: &q.DeadLetters, From: state.BeforeAll}
-	svc.Locked(func() { s.to = svc.State.LastTimestamp + 1 })
+	svc.engine.Locked(func() { s.to = svc.state.LastTimestamp + 1 })
 	return s
 }

@@ -7,17 +7,19 @@ package deadletter
 import (
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
 // Service files, lists, deletes and replays dead letters. [Redriver] empties a dead-letter queue of SQS.
 type Service struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	store    *store.Store
 	scanner  *store.Scanner
 	producer *produce.Service
 }
 
 func New(e *engine.Engine, st *store.Store, sc *store.Scanner, producer *produce.Service) *Service {
-	return &Service{Engine: e, store: st, scanner: sc, producer: producer}
+	return &Service{engine: e, state: e.State, store: st, scanner: sc, producer: producer}
 }

@@ -11,7 +11,8 @@ import (
 // Dispatcher tracks leases and waiting requests, and keeps the ready queue of every group up to
 // date. The state lock guards it.
 type Dispatcher struct {
-	*engine.Engine
+	engine *engine.Engine
+	state  *state.State
 
 	leases   map[queend.ID]lease
 	waiters  map[uint64]*Waiter // by arrival number
@@ -45,7 +46,7 @@ type Dispatcher struct {
 // New returns a Dispatcher. Call Restore after recovery.
 func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
-		Engine: e, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
+		engine: e, state: e.State, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
 		unions: map[*state.Partition]jobUnion{}, wide: map[*state.Group]bool{},
 	}
@@ -95,7 +96,7 @@ type Group struct {
 // partition.
 func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
 	if p.Listed && Of(g).Alarms.set(p.ID, due) {
-		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.ID), B: uint64(g.ID)})
+		d.engine.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.ID), B: uint64(g.ID)})
 	}
 }
 
@@ -110,11 +111,11 @@ func Of(g *state.Group) *Group {
 // onReadinessTimer examines a partition whose lease or delay may have ended. After a lease has
 // expired (see state.Cursor.Leased), this is what offers the partition to the group again.
 func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
-	g := d.State.Groups[queend.GroupID(k.B)]
+	g := d.state.Groups[queend.GroupID(k.B)]
 	if g == nil || !Of(g).Alarms.Fire(queend.PartitionID(k.A), now) {
 		return
 	}
-	if p := d.State.Partitions.Get(queend.PartitionID(k.A)); p != nil {
+	if p := d.state.Partitions.Get(queend.PartitionID(k.A)); p != nil {
 		d.noteExpiry(p.Cursors.Find(g.ID), now)
 		d.UpdateReadiness(p, g)
 	}

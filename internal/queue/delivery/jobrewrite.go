@@ -15,15 +15,15 @@ const rewriteStep = 1024
 func (d *Dispatcher) RewriteJobs(g *state.Group, change func(*state.JobState)) {
 	var from queend.Offset
 	for parts := WithOpenJobs(g); len(parts) > 0; {
-		rec := d.Begin()
+		rec := d.engine.Begin()
 		for left := rewriteStep; left > 0 && len(parts) > 0; {
 			from, left = rewriteSome(rec, GroupPartition{parts[0], g}, from, left, change)
 			if left > 0 {
 				parts, from = parts[1:], 0
 			}
 		}
-		d.Commit(rec)
-		d.Unlocked(func() {})
+		d.engine.Commit(rec)
+		d.engine.Unlocked(func() {})
 	}
 }
 

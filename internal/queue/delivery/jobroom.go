@@ -50,11 +50,11 @@ func (d *Dispatcher) charge(g *state.Group, x *jobIndex, u jobUsage, sign int64)
 }
 
 // ShortOfMemory reports whether open jobs have used up their memory.
-func (d *Dispatcher) ShortOfMemory() bool { return d.OpenJobsBytes >= d.Config.OpenJobsBytes }
+func (d *Dispatcher) ShortOfMemory() bool { return d.OpenJobsBytes >= d.engine.Config.OpenJobsBytes }
 
 // JobRoom returns how many more jobs a group may open.
 func (d *Dispatcher) JobRoom(g *state.Group) int {
-	open, affordable := Of(g).OpenJobs, (d.Config.OpenJobsBytes-d.OpenJobsBytes)/jobBytes
+	open, affordable := Of(g).OpenJobs, (d.engine.Config.OpenJobsBytes-d.OpenJobsBytes)/jobBytes
 	return int(max(min(MaxOpenJobs-open, affordable), assuredJobs-open, 0))
 }
 
@@ -66,7 +66,7 @@ func (d *Dispatcher) IsCrowded(g *state.Group) bool {
 // callCrowded examines some of the partitions that have waited for room. Each claim calls the next.
 func (d *Dispatcher) callCrowded(g *state.Group) {
 	for n := min(Of(g).crowded.Len(), maxCalled); n > 0 && d.JobRoom(g) > 0; n-- {
-		if p := d.State.Partitions.Get(Of(g).crowded.take()); p != nil {
+		if p := d.state.Partitions.Get(Of(g).crowded.take()); p != nil {
 			d.UpdateReadiness(p, g)
 		}
 	}

@@ -20,7 +20,7 @@ type Label struct {
 // linkLabels links a group to the labels that cover it.
 func (d *Dispatcher) linkLabels(g *state.Group) {
 	Of(g).labels = nil
-	if len(d.State.Labels) == 0 {
+	if len(d.state.Labels) == 0 {
 		return
 	}
 	q := g.Queue
@@ -31,7 +31,7 @@ func (d *Dispatcher) linkLabels(g *state.Group) {
 		}
 	}
 	for _, key := range keys {
-		if l := d.State.Labels[key]; l != nil && !slices.Contains(Of(g).labels, l) {
+		if l := d.state.Labels[key]; l != nil && !slices.Contains(Of(g).labels, l) {
 			Of(g).labels = append(Of(g).labels, l)
 			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
 			if !g.Popped {
@@ -64,7 +64,7 @@ func OfLabel(l *state.Label) *Label {
 // LabelAdded links a new label to the groups that it covers.
 func (d *Dispatcher) LabelAdded(l *state.Label) {
 	d.noteScope(l)
-	for _, g := range d.State.Groups {
+	for _, g := range d.state.Groups {
 		if l.Group == g.Name && engine.LabelCovers(l, g.Queue) {
 			Of(g).labels = append(Of(g).labels, l)
 			OfLabel(l).Groups = append(OfLabel(l).Groups, g)

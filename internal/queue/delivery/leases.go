@@ -26,7 +26,7 @@ type lease struct {
 // leases or the queue, whichever is smaller.
 func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
 	if g.Queue.Busy() <= len(d.leases) {
-		return d.State.Partitions.PeekAll(slices.Collect(g.Queue.WalkBusy().Rest()))
+		return d.state.Partitions.PeekAll(slices.Collect(g.Queue.WalkBusy().Rest()))
 	}
 	for _, lease := range d.leases {
 		for _, l := range lease.held {
@@ -41,7 +41,7 @@ func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
 // PartitionRemoving ends the leases on a partition that is being deleted.
 func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	for cur := range p.Cursors.All() {
-		if g := d.State.Groups[cur.Group]; g != nil {
+		if g := d.state.Groups[cur.Group]; g != nil {
 			d.leaseDropped(p, g, cur)
 			d.forgetJobs(p, g)
 			delete(Of(g).Moves, p.ID)
@@ -55,8 +55,8 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 		Of(g).crowded.remove(p.ID)
 		d.forgetTrials(p, g)
 		if s := Of(g).scheduled; s != nil {
-			s.Update(p, KeyStanding{}, d.Now())
-			d.offer(s, d.Now())
+			s.Update(p, KeyStanding{}, d.engine.Now())
+			d.offer(s, d.engine.Now())
 		}
 	}
 }

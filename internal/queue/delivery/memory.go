@@ -28,7 +28,7 @@ func (d *Dispatcher) BacklogBytes() (held, owed int64) {
 	for g := range d.wide {
 		ready := int64(CountReady(g))
 		switch {
-		case ready < wideBacklog || d.State.Groups[g.ID] != g:
+		case ready < wideBacklog || d.state.Groups[g.ID] != g:
 			Of(g).isWide = false
 			delete(d.wide, g)
 			continue

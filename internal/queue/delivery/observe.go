@@ -11,18 +11,18 @@ import (
 
 // Restore derives the delivery state from the state, once after recovery.
 func (d *Dispatcher) Restore() {
-	d.Started = d.Now()
+	d.Started = d.engine.Now()
 	d.restoreFlows()
 	d.restoreLeases()
-	for _, l := range d.State.Labels {
+	for _, l := range d.state.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
 		d.noteScope(l)
 	}
-	for _, g := range d.State.Groups {
+	for _, g := range d.state.Groups {
 		d.linkLabels(g)
 		d.armPause(g)
 	}
-	for _, q := range slices.SortedFunc(maps.Values(d.State.Queues), state.CompareQueues) {
+	for _, q := range slices.SortedFunc(maps.Values(d.state.Queues), state.CompareQueues) {
 		if q.HasActiveGroup() {
 			d.restoreQueue(q)
 		}
@@ -31,14 +31,14 @@ func (d *Dispatcher) Restore() {
 
 func (d *Dispatcher) restoreQueue(q *state.Queue) {
 	groups := slices.Collect(q.ActiveGroups)
-	for p := range d.State.Partitions.Views(q.WalkBusy().Rest()) {
+	for p := range d.state.Partitions.Views(q.WalkBusy().Rest()) {
 		for _, g := range groups {
 			if cur := p.Cursors.Find(g.ID); cur != nil {
 				restoreMove(Of(g), p.ID, cur, d.Started)
 			}
 			d.examineView(p, g, d.Started)
 		}
-		d.State.PackSurplus()
+		d.state.PackSurplus()
 	}
 }
 
@@ -83,10 +83,10 @@ func (d *Dispatcher) sweepGroup(g *state.Group) {
 	if !g.Popped {
 		return
 	}
-	d.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) {
+	d.engine.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) {
 		settled := p.IsCopy() && p.Settle() // an object may be in the middle of a change
 		if !settled {
-			d.examineView(p, g, d.Now())
+			d.examineView(p, g, d.engine.Now())
 		}
 	})
 }
@@ -148,7 +148,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	}
 	unlinkLabels(g)
 	d.unschedule(g)
-	d.StopSweep(g)
+	d.engine.StopSweep(g)
 	delete(d.wide, g)
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))

@@ -50,12 +50,12 @@ func (d *Dispatcher) arm(s *scheduled, now int64) {
 	due := s.Due(now)
 	if at := min(max(due, now+1), now+state.Minute); due < state.Never && at < s.armedAt {
 		s.armedAt = at
-		d.Schedule(at, sched.Key{Kind: d.flowTimer, A: uint64(s.group.ID)})
+		d.engine.Schedule(at, sched.Key{Kind: d.flowTimer, A: uint64(s.group.ID)})
 	}
 }
 
 func (d *Dispatcher) onFlowTimer(now int64, k sched.Key) {
-	g := d.State.Groups[queend.GroupID(k.A)]
+	g := d.state.Groups[queend.GroupID(k.A)]
 	if g == nil || Of(g).scheduled == nil || now < Of(g).scheduled.armedAt {
 		return
 	}
@@ -92,8 +92,8 @@ func (d *Dispatcher) passOffer(w *Waiter) {
 	s.woken--
 	w.wokenBy = nil
 	if !w.Filling {
-		d.offer(s, d.Now())
-	} else if s.woken < s.Claimable(d.Now()) {
-		s.wakeOldest(w.passesTo, d.Now())
+		d.offer(s, d.engine.Now())
+	} else if s.woken < s.Claimable(d.engine.Now()) {
+		s.wakeOldest(w.passesTo, d.engine.Now())
 	}
 }

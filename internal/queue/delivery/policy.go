@@ -32,9 +32,9 @@ func SchedulerOf(f *state.Flow) *Scheduler {
 
 // restoreFlows gives every policy empty buckets, and the groups that need one a scheduler without partitions.
 func (d *Dispatcher) restoreFlows() {
-	for _, q := range d.State.Queues {
+	for _, q := range d.state.Queues {
 		for _, f := range q.Flows {
-			f.Local, d.flows[f] = &Policy{Buckets: EmptyBuckets(d.Now()), applied: f.Policy}, true
+			f.Local, d.flows[f] = &Policy{Buckets: EmptyBuckets(d.engine.Now()), applied: f.Policy}, true
 		}
 		for _, g := range q.Groups {
 			reschedule(g)
@@ -46,7 +46,7 @@ func (d *Dispatcher) restoreFlows() {
 // It has used none of them as a follower. The caller holds the lock.
 func (d *Dispatcher) EmptyBuckets() {
 	for f := range d.flows {
-		OfFlow(f).Buckets = EmptyBuckets(d.Now())
+		OfFlow(f).Buckets = EmptyBuckets(d.engine.Now())
 		if g := f.Queue.Groups[f.Group]; g != nil {
 			d.sweepGroup(g) // sets the timer for its first token
 		}
@@ -82,7 +82,7 @@ func (d *Dispatcher) FlowChanged(f *state.Flow) {
 	if !d.flows[f] {
 		f.Local, d.flows[f] = &Policy{Buckets: FullBuckets(), applied: f.Policy}, true
 	}
-	now, buckets := d.Now(), &OfFlow(f).Buckets
+	now, buckets := d.engine.Now(), &OfFlow(f).Buckets
 	buckets.PolicyChanged(OfFlow(f).applied, f.Policy, now)
 	OfFlow(f).applied = f.Policy
 	g := f.Queue.Groups[f.Group]
@@ -103,7 +103,7 @@ func (d *Dispatcher) FlowChanged(f *state.Flow) {
 
 // FlowKeyChanged applies the override or the pause of a key.
 func (d *Dispatcher) FlowKeyChanged(f *state.Flow, key string) {
-	now := d.Now()
+	now := d.engine.Now()
 	if g := f.Queue.Groups[f.Group]; g != nil {
 		Of(g).scheduled.KeyChanged(key, now)
 		d.offer(Of(g).scheduled, now)
@@ -122,7 +122,7 @@ func (d *Dispatcher) FlowRemoved(f *state.Flow) {
 // unschedule ends the scheduler of a group that is being removed. Its policy may stay.
 func (d *Dispatcher) unschedule(g *state.Group) {
 	if f := g.Queue.Flows[g.Name]; f != nil {
-		OfFlow(f).Buckets.ForgetKeys(f.Policy.Rate.OrNil(), d.Now())
+		OfFlow(f).Buckets.ForgetKeys(f.Policy.Rate.OrNil(), d.engine.Now())
 	}
 	Of(g).scheduled = nil
 }

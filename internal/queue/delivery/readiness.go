@@ -17,7 +17,7 @@ const (
 // UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
 // waiting pop is woken. If it will be ready later, a timer is set.
 func (d *Dispatcher) UpdateReadiness(p *state.Partition, g *state.Group) {
-	d.updateReadinessAt(p, g, d.Now())
+	d.updateReadinessAt(p, g, d.engine.Now())
 }
 
 func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now int64) {
@@ -49,7 +49,7 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 // examineView is UpdateReadiness for a view, which it unpacks only if something may keep a pointer to it.
 func (d *Dispatcher) examineView(p *state.Partition, g *state.Group, now int64) {
 	if Of(g).scheduled != nil || Of(g).isolation != nil {
-		p = d.State.Partitions.Keep(p)
+		p = d.state.Partitions.Keep(p)
 	}
 	d.updateReadinessAt(p, g, now)
 }
@@ -105,7 +105,7 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 	if len(p.Queue.Groups) == 0 {
 		return
 	}
-	now := d.Now() // only once, because reading the clock costs as much as the rest
+	now := d.engine.Now() // only once, because reading the clock costs as much as the rest
 	for g := range p.Queue.AllGroups {
 		d.updateReadinessAt(p, g, now)
 	}
@@ -169,7 +169,7 @@ func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, kn
 	due := pos.Cursor.Within(p.Start).InflightOrZero().NotBefore
 	if !known {
 		// The message is no newer than the last push.
-		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.Now() {
+		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.engine.Now() {
 			first = 0
 		} else {
 			first = p.LastPush
@@ -189,10 +189,10 @@ func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, kn
 // Config.QuietWindow it is one window after the newest message.
 func (d *Dispatcher) windowEnd(p *state.Partition, pos Position, first int64) int64 {
 	window := p.Queue.Options.WindowBuffer * state.Second
-	if d.Config.QuietWindow {
+	if d.engine.Config.QuietWindow {
 		return p.LastPush + window
 	}
-	if int64(p.End-pos.Next) >= d.Config.WindowBatch {
+	if int64(p.End-pos.Next) >= d.engine.Config.WindowBatch {
 		return 0
 	}
 	if pos.Cursor != nil {

@@ -48,15 +48,15 @@ func (p *Precedence) Outranks(t *Taking) bool { return slices.ContainsFunc(p.tur
 // or Hold for it.
 func (d *Dispatcher) NextReady(g *state.Group, leases bool) *state.Partition {
 	if s := Of(g).scheduled; s != nil {
-		return s.Next(leases, d.Now())
+		return s.Next(leases, d.engine.Now())
 	}
-	return d.State.Partitions.Get(Of(g).Ready.take())
+	return d.state.Partitions.Get(Of(g).Ready.take())
 }
 
 // Allowance returns the most messages that the limits let a pop claim.
 func (d *Dispatcher) Allowance(t *Taking) int {
 	if s := Of(t.Group).scheduled; s != nil {
-		return s.Allowance(t.Partition, &t.grant, t.Leases, d.Now())
+		return s.Allowance(t.Partition, &t.grant, t.Leases, d.engine.Now())
 	}
 	return math.MaxInt
 }
@@ -71,8 +71,8 @@ func (d *Dispatcher) Reserve(t *Taking, n int, inTurn bool) {
 		if inTurn {
 			t.priority = s.PriorityOf(t.Partition)
 		}
-		s.Reserve(&t.grant, t.Partition, n, t.Leases, inTurn, d.Now())
-		d.arm(s, d.Now())
+		s.Reserve(&t.grant, t.Partition, n, t.Leases, inTurn, d.engine.Now())
+		d.arm(s, d.engine.Now())
 	}
 }
 
@@ -81,7 +81,7 @@ func (d *Dispatcher) EndTaking(t *Taking, delivered int) {
 	if !t.grant.Held() {
 		return
 	}
-	now := d.Now()
+	now := d.engine.Now()
 	t.grant.End(delivered, now)
 	if s := Of(t.Group).scheduled; s != nil {
 		d.offer(s, now)
@@ -94,7 +94,7 @@ func (t *Taking) Turn() Turn { return t.grant.Turn() }
 // RestoreTurn gives a key its turn back, once its unclaimed partition is among the ready ones again.
 func (d *Dispatcher) RestoreTurn(turn Turn) {
 	if turn != (Turn{}) {
-		turn.Restore(d.Now())
+		turn.Restore(d.engine.Now())
 	}
 }
 
@@ -110,7 +110,7 @@ func (t *Taking) PutFirst() {
 // Refund returns the tokens of a claim, before the record that undoes it.
 func (d *Dispatcher) Refund(p *state.Partition, g *state.Group, messages int, claimed int64) {
 	if s := Of(g).scheduled; s != nil {
-		s.Refund(p, messages, claimed, d.Now())
+		s.Refund(p, messages, claimed, d.engine.Now())
 	}
 }
 
@@ -132,7 +132,7 @@ func OutrankedBy(g *state.Group, p *state.Partition, since int64) uint8 {
 // CountClaimable is CountReady without the partitions that a limit holds.
 func (d *Dispatcher) CountClaimable(g *state.Group) int {
 	if s := Of(g).scheduled; s != nil {
-		return s.Claimable(d.Now())
+		return s.Claimable(d.engine.Now())
 	}
 	return Of(g).Ready.Len()
 }
@@ -151,7 +151,7 @@ func (d *Dispatcher) EachReady(g *state.Group, yield func(*state.Partition) bool
 		s.Each(yield)
 		return
 	}
-	d.State.Partitions.Views(Of(g).Ready.each)(yield)
+	d.state.Partitions.Views(Of(g).Ready.each)(yield)
 }
 
 // CountReady counts the ready partitions of a group, held and stale ones included.

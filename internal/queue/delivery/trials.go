@@ -202,14 +202,14 @@ func (d *Dispatcher) forgetTrials(p *state.Partition, g *state.Group) {
 func (d *Dispatcher) restoreLeases() {
 	lastDelivery := map[queend.GroupID]int64{}
 	var unacked []GroupPartition
-	for p := range d.State.Partitions.Unpacked {
+	for p := range d.state.Partitions.Unpacked {
 		for cur := range p.Cursors.All() {
 			limit := p.Queue.Options.MaxDeliveries
 			released := limit > 0 && cur.InflightOrZero().HeadAttempts >= limit // a nack leaves fewer
 			if !released && !cur.HasLease() && cur.Jobs() == nil {
 				continue
 			}
-			if g := d.State.Groups[cur.Group]; g != nil {
+			if g := d.state.Groups[cur.Group]; g != nil {
 				d.leaseHeld(p, g, cur)
 				if _, known := lastDelivery[g.ID]; !known {
 					lastDelivery[g.ID] = d.lastDeliveryTo(g)
@@ -236,7 +236,7 @@ func (d *Dispatcher) restoreLeases() {
 
 func (d *Dispatcher) lastDeliveryTo(g *state.Group) int64 {
 	last := g.Finished.LastDelivery
-	for p := range d.State.Partitions.Views(g.Queue.WalkBusy().Rest()) {
+	for p := range d.state.Partitions.Views(g.Queue.WalkBusy().Rest()) {
 		if cur := p.Cursors.Find(g.ID); cur != nil {
 			last = max(last, cur.LastDelivery)
 		}

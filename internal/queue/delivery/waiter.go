@@ -119,13 +119,13 @@ const waiterGrain = 8 * state.Millisecond
 func (d *Dispatcher) ArmWaiter(w *Waiter) {
 	if !w.armed {
 		w.armed = true
-		d.Schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: d.deadlineTimer, A: w.arrival})
+		d.engine.Schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: d.deadlineTimer, A: w.arrival})
 	}
 }
 
 // WakeAt wakes a waiter at a time before its deadline.
 func (d *Dispatcher) WakeAt(w *Waiter, due int64) {
-	d.Schedule(due, sched.Key{Kind: d.wakeTimer, A: w.arrival})
+	d.engine.Schedule(due, sched.Key{Kind: d.wakeTimer, A: w.arrival})
 }
 
 func (d *Dispatcher) onWaiterTimer(_ int64, k sched.Key) {
@@ -170,7 +170,7 @@ func (d *Dispatcher) wakeFor(among func(*Waiter) bool, g *state.Group, p *state.
 	if oldest == nil || d.Paused(g) {
 		return
 	}
-	p = d.State.Partitions.Keep(p)
+	p = d.state.Partitions.Keep(p)
 	if own := Of(g); oldest.Parked == &own.Waiters && !oldest.Filling {
 		switch c := &own.coming; {
 		case c.waiter == nil && oldest.comesFor == nil:
@@ -222,7 +222,7 @@ func (d *Dispatcher) passPartition(w *Waiter, g *state.Group, p *state.Partition
 		return
 	}
 	// The ready queue may be stale, and two pops would then wake each other forever.
-	if status, _ := d.ReadinessOf(p, g, d.Now()); status == Ready {
+	if status, _ := d.ReadinessOf(p, g, d.engine.Now()); status == Ready {
 		d.wakeFor(w.passesTo, g, p)
 	}
 }
@@ -230,7 +230,7 @@ func (d *Dispatcher) passPartition(w *Waiter, g *state.Group, p *state.Partition
 // StopWaiting ends every long poll, and keeps new ones from waiting, because the broker is about
 // to close.
 func (d *Dispatcher) StopWaiting() {
-	d.Locked(func() {
+	d.engine.Locked(func() {
 		d.Closing = true
 		for _, w := range d.waiters {
 			w.Expired = true

@@ -32,12 +32,12 @@ func (svc *Service) countShared(ctx context.Context, x *erasure, res *Result) er
 	all.removedAt = state.Never
 	c := counter{svc: svc, redactor: svc.newRedactor(engine.Request, []erasure{all})}
 	var outcomeQueue, traces []*state.Partition
-	svc.Locked(func() {
-		if p := svc.State.PartitionNamed(x.Tenant, state.TracesQueue, state.TracesPartition); p != nil {
+	svc.engine.Locked(func() {
+		if p := svc.state.PartitionNamed(x.Tenant, state.TracesQueue, state.TracesPartition); p != nil {
 			traces = append(traces, p)
 		}
-		if q := svc.State.Names[x.QueueKey]; q != nil && svc.State.OutcomeQueueOf(q) != nil {
-			outcomeQueue = svc.State.Partitions.GetAll(slices.Collect(svc.State.OutcomeQueueOf(q).Walk().Rest()))
+		if q := svc.state.Names[x.QueueKey]; q != nil && svc.state.OutcomeQueueOf(q) != nil {
+			outcomeQueue = svc.state.Partitions.GetAll(slices.Collect(svc.state.OutcomeQueueOf(q).Walk().Rest()))
 			outcomeQueue = slices.DeleteFunc(outcomeQueue, func(p *state.Partition) bool {
 				return !outcome.HoldsJobs(p)
 			})
@@ -67,8 +67,8 @@ func (c *counter) count(ctx context.Context, p *state.Partition, n *int64) (whol
 		}
 		var view *store.View
 		var edit store.Edit
-		c.svc.Locked(func() {
-			if c.svc.State.Partitions.Get(p.ID) == p {
+		c.svc.engine.Locked(func() {
+			if c.svc.state.Partitions.Get(p.ID) == p {
 				view, edit = c.svc.parts.Store.View(p, next, countStep), c.redactor.Editor(p)
 			}
 		})

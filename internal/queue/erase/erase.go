@@ -38,7 +38,8 @@ type Parts struct {
 
 // Service serves the requests and runs the two jobs.
 type Service struct {
-	*engine.Engine
+	engine                  *engine.Engine
+	state                   *state.State
 	parts                   Parts
 	LeadSignal, ScrubSignal chan struct{}
 
@@ -55,7 +56,9 @@ type Service struct {
 // New returns a Service.
 func New(e *engine.Engine, parts Parts) *Service {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
-	return &Service{Engine: e, parts: parts, LeadSignal: signal(), ScrubSignal: signal(), removing: signal()}
+	return &Service{
+		engine: e, state: e.State, parts: parts, LeadSignal: signal(), ScrubSignal: signal(), removing: signal(),
+	}
 }
 
 // Request chooses the partitions of a queue to erase. Neither they nor their messages need to exist any more.
@@ -104,7 +107,7 @@ func (svc *Service) Erase(ctx context.Context, r Request) (res Result, err error
 	if err != nil {
 		return Result{}, err
 	}
-	return res, svc.AwaitAll(ctx)
+	return res, svc.engine.AwaitAll(ctx)
 }
 
 // inTime gives some work half of the time that the request has left. That work reads the data of other partitions too,
@@ -133,8 +136,8 @@ func (svc *Service) resolve(r Request) (x erasure, err error) {
 	if len(x.text) > state.MaxNameBytes {
 		return x, engine.Refuse(engine.CodeBadRequest, "no partition can have so long a name")
 	}
-	svc.Locked(func() {
-		q := svc.State.Queue(r.Tenant, r.Queue)
+	svc.engine.Locked(func() {
+		q := svc.state.Queue(r.Tenant, r.Queue)
 		if q != nil && !q.IsInternal() {
 			if x.kind == byName && q.Options.NamesPool(x.text) {
 				x.kind = byPool
@@ -174,12 +177,12 @@ func (svc *Service) begin(ctx context.Context, x *erasure, res *Result) error {
 	}
 	defer engine.Notify(svc.LeadSignal)
 	defer func() { <-svc.removing }()
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		engine.NoteChangeTime(ctx, rec)
 		x.id, res.ID = rec.Timestamp, rec.Timestamp
-		svc.State.SetHiddenRow(rec, rowOf(x.id), x.encode())
-		svc.Commit(rec)
+		svc.state.SetHiddenRow(rec, rowOf(x.id), x.encode())
+		svc.engine.Commit(rec)
 	})
 	return res.inTime(ctx, func(ctx context.Context) error { return removal{svc, ctx, x, res, false}.run() })
 }

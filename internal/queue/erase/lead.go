@@ -12,11 +12,11 @@ import (
 
 // Lead does one round of the leader's part of the erasures. Status and the log report its failures.
 func (svc *Service) Lead() {
-	if !svc.Plans() {
+	if !svc.engine.Plans() {
 		return
 	}
 	var released int64
-	svc.LockedFor(engine.TaskErase, func() { released = svc.released() })
+	svc.engine.LockedFor(engine.TaskErase, func() { released = svc.released() })
 	if released != 0 && svc.needsRecord() {
 		svc.advanceLog(released)
 	}
@@ -24,7 +24,7 @@ func (svc *Service) Lead() {
 	if len(pending) == 0 && err == nil {
 		return
 	}
-	failed := svc.Attempt(engine.TaskErase, func() error {
+	failed := svc.engine.Attempt(engine.TaskErase, func() error {
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (svc *Service) describeFailure(err error) string {
 	switch {
 	case !store.IsDamage(err) || store.IsBucketFailure(err):
 		return text
-	case svc.Replica != nil:
+	case svc.engine.Replica != nil:
 		return text + `; stop this member and run "queend cluster replace"`
 	}
 	return text + `; stop the broker, run "queend repair", and copy what you need from quarantine/ before you start it`
@@ -79,7 +79,7 @@ func (svc *Service) resume(id int64) error {
 	found, err := svc.erasures(engine.TaskErase, id-1, id) // it may have finished meanwhile
 	if err == nil && found[0].removedAt == 0 {
 		svc.noteLeading("removing messages")
-		err = removal{svc, svc.Background, &found[0], new(Result), false}.run()
+		err = removal{svc, svc.engine.Background, &found[0], new(Result), false}.run()
 	}
 	if err == nil {
 		engine.Notify(svc.LeadSignal)
@@ -109,9 +109,9 @@ func (svc *Service) needsRecord() bool {
 func (svc *Service) advanceLog(released int64) {
 	err := svc.release(released)
 	if _, works := svc.parts.Shipper.Writing(); works && err == nil {
-		_, err = svc.parts.Shipper.Publish(engine.WithTask(svc.Background, engine.TaskErase), false)
+		_, err = svc.parts.Shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskErase), false)
 	}
-	if err != nil && !svc.Stopping() {
-		svc.LogFailure(slog.LevelWarn, "erase: the old log cannot be dropped yet", err)
+	if err != nil && !svc.engine.Stopping() {
+		svc.engine.LogFailure(slog.LevelWarn, "erase: the old log cannot be dropped yet", err)
 	}
 }

@@ -75,7 +75,9 @@ func (svc *Service) newRedactor(job engine.TaskKind, erasures []erasure) *redact
 // never will be.
 func (r *redactor) findTimers() {
 	var timers state.View[state.Timer]
-	r.svc.LockedFor(r.job, func() { timers, r.bodiesAt = r.svc.State.Timers.Frozen(), r.svc.State.LastTimestamp })
+	r.svc.engine.LockedFor(r.job, func() {
+		timers, r.bodiesAt = r.svc.state.Timers.Frozen(), r.svc.state.LastTimestamp
+	})
 	for t := range timers.From(state.Key{}) {
 		r.bodies = append(r.bodies, t.Body)
 	}
@@ -83,7 +85,7 @@ func (r *redactor) findTimers() {
 }
 
 func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
-	switch q := r.svc.State.Queues[id]; {
+	switch q := r.svc.state.Queues[id]; {
 	case q == nil || q.Name == state.TimersQueue || q.Name == state.SpoolQueue:
 		return true
 	case q.Name == state.TracesQueue:
@@ -99,7 +101,7 @@ func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
 
 func (r *redactor) Editor(p *state.Partition) store.Edit {
 	q, id := p.Queue, p.ID
-	switch owner := r.svc.State.Queues[q.OutcomeOwner()]; {
+	switch owner := r.svc.state.Queues[q.OutcomeOwner()]; {
 	case q.Name == state.TimersQueue:
 		return func(msgs []segment.Message) (bool, error) { return r.redactTimers(id, msgs), nil }
 	case q.Name == state.TracesQueue:
@@ -131,9 +133,9 @@ func (r *redactor) redactTimers(p queend.PartitionID, msgs []segment.Message) (c
 }
 
 func (r *redactor) redactDeadLetters(msgs []segment.Message) (changed bool, _ error) {
-	r.svc.LockedFor(r.job, func() {
+	r.svc.engine.LockedFor(r.job, func() {
 		for i := range msgs {
-			if l := r.svc.State.DeadLetters[msgs[i].ID]; l == nil || l.StoredAt != msgs[i].Offset {
+			if l := r.svc.state.DeadLetters[msgs[i].ID]; l == nil || l.StoredAt != msgs[i].Offset {
 				changed = blank(&msgs[i]) || changed
 			}
 		}
@@ -169,9 +171,9 @@ func (r *redactor) redactOutcomes(erased *matcher, msgs []segment.Message) (chan
 		}
 	}
 	names := make([]string, len(msgs))
-	r.svc.LockedFor(r.job, func() {
+	r.svc.engine.LockedFor(r.job, func() {
 		for i := range entries {
-			if p := r.svc.State.Partitions.Peek(entries[i].At.Partition); p != nil {
+			if p := r.svc.state.Partitions.Peek(entries[i].At.Partition); p != nil {
 				names[i] = p.Name
 			} else {
 				names[i] = entries[i].Home

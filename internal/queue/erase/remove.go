@@ -29,11 +29,11 @@ func (r removal) run() error {
 		return err
 	}
 	svc := r.svc
-	svc.Locked(func() {
-		rec := svc.Begin()
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
 		r.x.removedAt = rec.Timestamp
-		svc.State.SetHiddenRow(rec, rowOf(r.x.id), r.x.encode())
-		svc.Commit(rec)
+		svc.state.SetHiddenRow(rec, rowOf(r.x.id), r.x.encode())
+		svc.engine.Commit(rec)
 	})
 	return nil
 }
@@ -52,7 +52,7 @@ func (r removal) cancelTimers() (err error) {
 
 func (r removal) emptyQueue() error {
 	var q *state.Queue
-	r.svc.Locked(func() { q = r.svc.State.Names[r.x.QueueKey] })
+	r.svc.engine.Locked(func() { q = r.svc.state.Names[r.x.QueueKey] })
 	if q == nil {
 		return nil
 	}
@@ -80,11 +80,11 @@ func (r removal) deleteDeadLetters(q *state.Queue) {
 	svc := r.svc
 	letters := svc.parts.DeadLetters.OfQueue(q)
 	for some := range letters.Batches() {
-		svc.Locked(func() {
-			rec := svc.Begin()
+		svc.engine.Locked(func() {
+			rec := svc.engine.Begin()
 			for _, l := range some {
-				p := svc.State.Partitions.Peek(l.Partition)
-				if svc.State.DeadLetters[l.ID] == l && p != nil && r.x.matches(p.Name) {
+				p := svc.state.Partitions.Peek(l.Partition)
+				if svc.state.DeadLetters[l.ID] == l && p != nil && r.x.matches(p.Name) {
 					r.res.DeadLetters++
 					rec.Add(&state.DeadLetterGone{ID: l.ID})
 				}
@@ -96,7 +96,7 @@ func (r removal) deleteDeadLetters(q *state.Queue) {
 
 func (r removal) commit(rec *state.Record) {
 	if !r.dryRun {
-		r.svc.Commit(rec)
+		r.svc.engine.Commit(rec)
 	}
 }
 
@@ -105,11 +105,11 @@ func (r removal) commit(rec *state.Record) {
 func (r removal) clearCursors(q *state.Queue) {
 	svc := r.svc
 	for walk, more := q.Walk(), true; more; {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			ids := walk.Next(store.ScanStepFor(q))
 			more = !walk.Done()
 			var inFlight []*state.Partition
-			for _, p := range svc.State.Partitions.PeekAll(ids) {
+			for _, p := range svc.state.Partitions.PeekAll(ids) {
 				if !r.x.matches(p.Name) {
 					continue
 				}
@@ -119,7 +119,7 @@ func (r removal) clearCursors(q *state.Queue) {
 				}
 			}
 			for _, clear := range []func(*state.Record, *state.Partition){endLeases, dropErrors} {
-				rec := svc.Begin()
+				rec := svc.engine.Begin()
 				for _, p := range inFlight {
 					clear(rec, p)
 				}
@@ -157,16 +157,16 @@ func (r removal) deleteProgress(q *state.Queue) {
 	svc := r.svc
 	next := state.AnnotationKey{Kind: state.Progress}
 	for more := true; more; {
-		svc.Locked(func() {
-			rec, left := svc.Begin(), store.ScanStep
+		svc.engine.Locked(func() {
+			rec, left := svc.engine.Begin(), store.ScanStep
 			more = false
-			for annotation := range svc.State.AnnotationsFrom(next) {
+			for annotation := range svc.state.AnnotationsFrom(next) {
 				if left == 0 {
 					next, more = annotation.AnnotationKey, true
 					break
 				}
 				left--
-				switch p := svc.State.Partitions.Peek(annotation.At.Partition); {
+				switch p := svc.state.Partitions.Peek(annotation.At.Partition); {
 				case p == nil:
 					rec.Add(&state.AnnotationGone{AnnotationKey: annotation.AnnotationKey})
 				case p.Queue == q && r.x.matches(p.Name):

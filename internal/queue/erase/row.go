@@ -76,20 +76,20 @@ var releasedRow = state.Key{Tenant: state.DefaultTenant, Space: erasureSpace + "
 
 // released reads that row. The caller holds the lock.
 func (svc *Service) released() int64 {
-	row, _ := svc.State.Rows.Get(releasedRow)
+	row, _ := svc.state.Rows.Get(releasedRow)
 	id, _ := strconv.ParseInt(row.Value, 10, 64) //nolint:errcheck // without the row, none has been released
 	return id
 }
 
 // release raises it to an id, and waits until that is durable. It writes a record even if nothing changes.
 func (svc *Service) release(id int64) error {
-	svc.LockedFor(engine.TaskErase, func() {
-		rec := svc.Begin()
-		svc.State.SetHiddenRow(rec, releasedRow, strconv.FormatInt(max(id, svc.released()), 10))
-		svc.Commit(rec)
+	svc.engine.LockedFor(engine.TaskErase, func() {
+		rec := svc.engine.Begin()
+		svc.state.SetHiddenRow(rec, releasedRow, strconv.FormatInt(max(id, svc.released()), 10))
+		svc.engine.Commit(rec)
 	})
 	defer engine.Notify(svc.ScrubSignal)
-	return svc.Log.Wait(svc.Background, svc.Log.Last())
+	return svc.engine.Log.Wait(svc.engine.Background, svc.engine.Log.Last())
 }
 
 // erasures returns those with an id in (after, through], in order.
@@ -98,13 +98,13 @@ func (svc *Service) erasures(job engine.TaskKind, after, through int64) (all []e
 	space, last := rowOf(0), rowOf(after).Name
 	space.Name = ""
 	found := false
-	svc.LockedFor(job, func() {
-		for range svc.State.Rows.WithPrefix(space, last) {
+	svc.engine.LockedFor(job, func() {
+		for range svc.state.Rows.WithPrefix(space, last) {
 			found = true
 			break
 		}
 		if found { // a frozen copy makes the next changes of rows cost more
-			rows = svc.State.Rows.Frozen()
+			rows = svc.state.Rows.Frozen()
 		}
 	})
 	if !found {

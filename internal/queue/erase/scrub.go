@@ -25,11 +25,11 @@ type scrubJob struct {
 // failures.
 func (svc *Service) Scrub() {
 	var released int64
-	svc.LockedFor(engine.TaskScrub, func() { released = svc.released() })
+	svc.engine.LockedFor(engine.TaskScrub, func() { released = svc.released() })
 	if released <= svc.scrub.done {
 		return
 	}
-	if err := svc.Attempt(engine.TaskScrub, func() error { return svc.advanceScrub(released) }); err != nil {
+	if err := svc.engine.Attempt(engine.TaskScrub, func() error { return svc.advanceScrub(released) }); err != nil {
 		svc.noteScrubbing(svc.describeFailure(err))
 	}
 }
@@ -69,16 +69,17 @@ func (svc *Service) advanceScrub(released int64) error {
 
 func (svc *Service) endScrub() error {
 	done := datadir.Scrubbed{Through: svc.scrub.through}
-	if svc.Bucket != nil && svc.Plans() { // the next base keeps the last log object, which must be a later one
+	// The next base keeps the last log object, which must be a later one.
+	if svc.engine.Bucket != nil && svc.engine.Plans() {
 		if err := svc.release(done.Through); err != nil {
 			return err
 		}
 	}
-	svc.LockedFor(engine.TaskScrub, func() { done.At = svc.State.LastTimestamp })
+	svc.engine.LockedFor(engine.TaskScrub, func() { done.At = svc.state.LastTimestamp })
 	if err := svc.parts.Store.NoteScrubbed(done); err != nil {
 		return err
 	}
-	svc.Config.Log.Info("erase: the erased data has left the files", "erasure", done.Through)
+	svc.engine.Config.Log.Info("erase: the erased data has left the files", "erasure", done.Through)
 	svc.scrub.running = nil
 	svc.noteScrubbed(done)
 	return nil

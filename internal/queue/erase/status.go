@@ -49,16 +49,16 @@ const bucketDays = 3
 func (svc *Service) Status(ctx context.Context, tenant queend.ID, queue string, id int64) (s Status, err error) {
 	var row state.Row
 	var released, now int64
-	svc.Locked(func() {
-		row, _ = svc.State.Rows.Get(rowOf(id))
-		released, now = svc.released(), svc.WallNow()
+	svc.engine.Locked(func() {
+		row, _ = svc.state.Rows.Get(rowOf(id))
+		released, now = svc.released(), svc.engine.WallNow()
 	})
 	if x, err := decodeErasure(row); err != nil || x.Tenant != tenant || x.Name != queue {
 		missing := engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.200q has no erasure %d", queue, id))
-		return s, cmp.Or(svc.AwaitAll(ctx), error(missing))
+		return s, cmp.Or(svc.engine.AwaitAll(ctx), error(missing))
 	}
 	members := svc.Members()
-	if svc.Replica == nil {
+	if svc.engine.Replica == nil {
 		members = []Member{{Reachable: true, Progress: svc.Progress()}}
 	}
 	for _, m := range members {
@@ -70,10 +70,10 @@ func (svc *Service) Status(ctx context.Context, tenant queend.ID, queue string, 
 		s.Doing = svc.describeLeading(tenant, engine.ScopeOf(ctx))
 	}
 	s.Done = len(members) > 0 && len(s.Pending) == 0 // a new leader may not have been told of the members yet
-	if svc.Bucket != nil {
-		s.BucketUntil = now + (svc.Config.Objects.BackupDays+bucketDays)*state.Day
+	if svc.engine.Bucket != nil {
+		s.BucketUntil = now + (svc.engine.Config.Objects.BackupDays+bucketDays)*state.Day
 	}
-	return s, svc.AwaitAll(ctx)
+	return s, svc.engine.AwaitAll(ctx)
 }
 
 // describeLeading keeps the names of timers and partitions from a caller who may not use their queue.

@@ -21,7 +21,7 @@ type Batch struct {
 // overwrite buffer if it is large enough.
 func (svc *Service) PushInBatch(batch *Batch, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
-	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {
+	if err = cmp.Or(err, svc.engine.DiskRefusal()); err != nil {
 		return nil, err
 	}
 	if len(items) > PartItems {
@@ -37,13 +37,13 @@ func (svc *Service) PushInBatch(batch *Batch, buffer []PushResult, tenant queend
 	defer c.lookup.Release()
 	var step pushStep
 	attempt := func() {
-		if svc.Admission.Fits(batch.bytes + size) {
+		if svc.engine.Admission.Fits(batch.bytes + size) {
 			step = c.attempt()
 		}
 	}
-	svc.Locked(attempt)
+	svc.engine.Locked(attempt)
 	if step == stepRead && c.lookup.LoadCached() {
-		svc.Locked(attempt)
+		svc.engine.Locked(attempt)
 	}
 	if step != stepDone {
 		return nil, engine.ErrMustWait

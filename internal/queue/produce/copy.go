@@ -23,7 +23,7 @@ func (svc *Service) PlanCopy(
 	}
 	for _, tg := range p.targets.all {
 		if tg.createsPartition() {
-			svc.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
+			svc.engine.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
 		}
 	}
 	p.Finish()
@@ -37,7 +37,7 @@ var ErrNoRoom = errors.New("the queue is full")
 func (svc *Service) PlanReturn(
 	rec *state.Record, from *state.Partition, m *segment.Message, queue string, headers []byte,
 ) error {
-	if svc.FrozenUntil(state.QueueKey{Tenant: from.Queue.Tenant, Name: queue}) != nil {
+	if svc.engine.FrozenUntil(state.QueueKey{Tenant: from.Queue.Tenant, Name: queue}) != nil {
 		return ErrNoRoom
 	}
 	p, err := svc.planCopy(rec, from, m, &PushItem{Queue: queue, Headers: headers})
@@ -60,7 +60,7 @@ func (svc *Service) PlanReturn(
 func (svc *Service) planCopy(
 	rec *state.Record, from *state.Partition, m *segment.Message, to *PushItem,
 ) (*PushPlan, error) {
-	if q := svc.State.Queue(from.Queue.Tenant, to.Queue); q == nil || q.IsInternal() {
+	if q := svc.state.Queue(from.Queue.Tenant, to.Queue); q == nil || q.IsInternal() {
 		return nil, engine.NoSuchQueue(to.Queue)
 	}
 	to.Partition = from.Name

@@ -32,7 +32,7 @@ func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
 	}
 	switch {
 	case t.Named == state.LooksNamed(t.Due):
-	case !svc.KeepsTwoTimes():
+	case !svc.engine.KeepsTwoTimes():
 		t.Named = !t.Named // it makes no difference, since the clock cannot step
 	case !t.Named:
 		t.Due++
@@ -43,7 +43,7 @@ func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
 // Remaining returns the length of a delay at a steady time. The caller holds the lock.
 func (svc *Service) Remaining(d Delay, now int64) int64 {
 	if d.Absolute {
-		return d.Micros - now - svc.State.Clock.Offset()
+		return d.Micros - now - svc.state.Clock.Offset()
 	}
 	return d.Micros
 }
@@ -56,7 +56,7 @@ const (
 
 // CheckHorizon refuses a delay, in microseconds, that is too long for a timer.
 func (svc *Service) CheckHorizon(delay int64) error {
-	if limit := svc.Config.TimersHorizonSeconds; delay > limit*state.Second {
+	if limit := svc.engine.Config.TimersHorizonSeconds; delay > limit*state.Second {
 		return engine.Reject(engine.CodeHorizonExceeded, ReasonHorizon, "a delay may be at most %d seconds (QUEEN_TIMERS_MAX_HORIZON_S)", limit)
 	}
 	return nil
@@ -73,7 +73,7 @@ const escapedGrowth = 3
 
 // checkPayload is CheckTimerPayload with the caller's name for what has the payload.
 func (svc *Service) checkPayload(subject string, size int, headers []byte) error {
-	limit := svc.Config.TimersMaxPayloadBytes
+	limit := svc.engine.Config.TimersMaxPayloadBytes
 	if size > limit && header.IsEscaped(headers) {
 		limit *= escapedGrowth
 	}
@@ -87,7 +87,7 @@ func (svc *Service) checkPayload(subject string, size int, headers []byte) error
 // CheckScheduling refuses new timers while they are switched off or cannot be logged. The caller
 // holds the lock.
 func (svc *Service) CheckScheduling() error {
-	if svc.State.Switches.NoScheduling {
+	if svc.state.Switches.NoScheduling {
 		return engine.Reject(engine.CodeTimersDisabled, string(engine.CodeTimersDisabled), "an operator has switched the scheduling of timers off")
 	}
 	return nil
@@ -113,7 +113,7 @@ func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *push
 		p.refused = p.svc.checkDelayed(item.PushItem, p.rec.Timestamp)
 	}
 	timer := p.svc.TimerFor(*item.Delay, p.rec.Timestamp)
-	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.State.Clock.DeliverAt(&timer)
+	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.state.Clock.DeliverAt(&timer)
 	out.Partition = "" // it is chosen when the timer fires (P1)
 	tg.delayed = append(tg.delayed, *item)
 	tg.bytes += size + timerBytes(tg)

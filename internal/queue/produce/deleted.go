@@ -11,10 +11,10 @@ import (
 // spool may create it again (T27). The caller holds the lock.
 func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
 	key := state.EncryptedName(q.QueueKey)
-	_, remembered := svc.State.Rows.Get(key)
+	_, remembered := svc.state.Rows.Get(key)
 	switch {
 	case q.Options.EncryptionEnabled:
-		svc.State.SetHiddenRow(rec, key, "true")
+		svc.state.SetHiddenRow(rec, key, "true")
 	case remembered:
 		rec.Add(&state.RowGone{Key: key})
 	}
@@ -29,10 +29,10 @@ const (
 
 // mayReturn reports whether a queue that was deleted at a time is expected back. The caller holds the lock.
 func (svc *Service) mayReturn(q state.QueueKey, deleted int64) bool {
-	if svc.State.CountEncryptedNames() <= keptNames || svc.Now() < deleted+producersStopWithin {
+	if svc.state.CountEncryptedNames() <= keptNames || svc.engine.Now() < deleted+producersStopWithin {
 		return true
 	}
-	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.State.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {
+	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.state.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {
 		return true
 	}
 	return svc.HasSpooled()
@@ -44,14 +44,14 @@ const forgetStep = 64
 // ForgetDeletions removes some of the rows of NoteDeletion that are no longer needed. The next call
 // continues with the others.
 func (svc *Service) ForgetDeletions() {
-	svc.LockedFor(engine.TaskTimers, func() {
+	svc.engine.LockedFor(engine.TaskTimers, func() {
 		var unused []state.Key
 		after, examined := svc.forgetAfter, 0
 		svc.forgetAfter = ""
-		for q := range svc.State.EncryptedNames(after) {
+		for q := range svc.state.EncryptedNames(after) {
 			key := state.EncryptedName(q)
-			row, _ := svc.State.Rows.Get(key)
-			if svc.State.Names[q] != nil || !svc.mayReturn(q, row.Updated) {
+			row, _ := svc.state.Rows.Get(key)
+			if svc.state.Names[q] != nil || !svc.mayReturn(q, row.Updated) {
 				unused = append(unused, key)
 			}
 			if examined++; examined == forgetStep {
@@ -62,10 +62,10 @@ func (svc *Service) ForgetDeletions() {
 		if len(unused) == 0 {
 			return
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, key := range unused {
 			rec.Add(&state.RowGone{Key: key})
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	})
 }

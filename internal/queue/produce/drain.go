@@ -28,7 +28,7 @@ func (svc *Service) DrainSpool() error {
 			err = d.run()
 		}
 		if d == nil || err != nil {
-			svc.Report(engine.TaskSpool, err)
+			svc.engine.Report(engine.TaskSpool, err)
 			return err
 		}
 	}
@@ -39,10 +39,10 @@ func (svc *Service) DrainSpool() error {
 func (svc *Service) WakeDrain() { engine.Notify(svc.DrainSignal) }
 
 func (svc *Service) mayDrain() (yes bool) {
-	if svc.Stopping() || !svc.Plans() {
+	if svc.engine.Stopping() || !svc.engine.Plans() {
 		return false
 	}
-	svc.LockedFor(engine.TaskSpool, func() { yes = !svc.State.Maintenance })
+	svc.engine.LockedFor(engine.TaskSpool, func() { yes = !svc.state.Maintenance })
 	return yes
 }
 
@@ -59,7 +59,7 @@ type drain struct {
 func (svc *Service) readPending() (*drain, error) {
 	d := &drain{svc: svc, isSetAside: map[queend.Offset]bool{}}
 	err := d.read(func(view *store.View) ([]segment.Message, error) { return view.Read(drainBytes) })
-	if store.IsDamage(err) && svc.Replica == nil { // in a cluster, another member has a sound copy
+	if store.IsDamage(err) && svc.engine.Replica == nil { // in a cluster, another member has a sound copy
 		err = d.read(d.readPastDamage)
 	}
 	if err != nil || len(d.messages) == 0 {
@@ -71,8 +71,8 @@ func (svc *Service) readPending() (*drain, error) {
 // read sets the messages to what a function takes from a view of the oldest pending ones.
 func (d *drain) read(take func(*store.View) ([]segment.Message, error)) (err error) {
 	var view *store.View
-	d.svc.LockedFor(engine.TaskSpool, func() {
-		d.pending, d.failed = d.svc.State.SpoolPartitions()
+	d.svc.engine.LockedFor(engine.TaskSpool, func() {
+		d.pending, d.failed = d.svc.state.SpoolPartitions()
 		if d.pending != nil {
 			view = d.svc.store.View(d.pending, d.pending.Start, drainItems)
 		}
@@ -92,7 +92,7 @@ func (d *drain) readPastDamage(view *store.View) (messages []segment.Message, _ 
 	for at, size := view.Next(), 0; at < end; at++ {
 		read, err := view.ReadAt(at, 1)
 		if store.IsDamage(err) {
-			read = []segment.Message{queueMessage(d.svc.NewID(engine.TaskSpool), []byte(err.Error()))}
+			read = []segment.Message{queueMessage(d.svc.engine.NewID(engine.TaskSpool), []byte(err.Error()))}
 			read[0].Offset = at
 		} else if err != nil {
 			return nil, err
@@ -119,12 +119,12 @@ func (d *drain) run() error {
 		left = left[n:]
 	}
 	var lsn queend.LSN
-	d.svc.LockedFor(engine.TaskSpool, func() { // for those that were set aside after the last push
-		rec := d.svc.Begin()
+	d.svc.engine.LockedFor(engine.TaskSpool, func() { // for those that were set aside after the last push
+		rec := d.svc.engine.Begin()
 		d.advance(rec, d.messages[len(d.messages)-1].Offset+1)
-		lsn = d.svc.Commit(rec)
+		lsn = d.svc.engine.Commit(rec)
 	})
-	return d.svc.Log.Wait(context.Background(), lsn)
+	return d.svc.engine.Log.Wait(context.Background(), lsn)
 }
 
 // spooledItem is a spool record and the item that it is pushed as.
@@ -162,7 +162,7 @@ func (d *drain) decode() (all []*spooledItem) {
 // nextBatch returns how many of the first records share a tenant and a producer, and their size. They may all be
 // for one partition, so together they must not exceed Config.EntryMaxBytes.
 func (d *drain) nextBatch(all []*spooledItem) (n int, size int64) {
-	limit := min(drainBytes, d.svc.Config.EntryMaxBytes)
+	limit := min(drainBytes, d.svc.engine.Config.EntryMaxBytes)
 	for n, size = 1, all[0].size; n < len(all) && all[n].joins(all[0]) && size+all[n].size <= limit; n++ {
 		size += all[n].size
 	}
@@ -175,9 +175,9 @@ func (d *drain) decrypt(rec *spooledItem) {
 	if !rec.Message.Encrypted {
 		return
 	}
-	payload, decrypted := d.svc.Keys.Decrypt(rec.Message.Payload)
+	payload, decrypted := d.svc.engine.Keys.Decrypt(rec.Message.Payload)
 	if !decrypted {
-		d.svc.Keys.NoteUndecryptable("a spooled push")
+		d.svc.engine.Keys.NoteUndecryptable("a spooled push")
 	}
 	rec.item.Payload, rec.item.encrypted = payload, !decrypted
 }
@@ -191,7 +191,7 @@ func (r *spooledItem) joins(o *spooledItem) bool {
 // some fail, it sets them aside and retries the rest.
 func (d *drain) push(all []*spooledItem, size int64) error {
 	ctx := context.Background()
-	release, err := d.svc.Admit(ctx, size)
+	release, err := d.svc.engine.Admit(ctx, size)
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,8 @@ func (d *drain) store(ctx context.Context, all []*spooledItem) error {
 // setAside makes advance copy a message to the failed partition, and logs why.
 func (d *drain) setAside(at queend.Offset, why string) {
 	d.isSetAside[at] = true
-	d.svc.Config.Log.Error("spool: a record was set aside", "id", d.messages[at-d.messages[0].Offset].ID, "why", why,
+	d.svc.engine.Config.Log.Error("spool: a record was set aside", "id", d.messages[at-d.messages[0].Offset].ID, "why",
+		why,
 		"see", "queend spool list")
 }
 

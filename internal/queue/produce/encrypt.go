@@ -17,7 +17,7 @@ type Envelopes map[*PushItem][]byte
 func (svc *Service) EncryptAhead(
 	job engine.TaskKind, tenant queend.ID, items iter.Seq[*PushItem],
 ) (envelopes Envelopes) {
-	if !svc.Keys.HasKey {
+	if !svc.engine.Keys.HasKey {
 		return nil
 	}
 	encrypts := map[string]bool{}
@@ -27,7 +27,7 @@ func (svc *Service) EncryptAhead(
 		if !known || it.Queue != queue { // a binary body can give one long name to very many items
 			queue = it.Queue
 			if required, known = encrypts[queue]; !known {
-				svc.LockedFor(job, func() { required = svc.State.Encrypts(tenant, queue) })
+				svc.engine.LockedFor(job, func() { required = svc.state.Encrypts(tenant, queue) })
 				known = true
 				encrypts[queue] = required
 			}
@@ -38,7 +38,8 @@ func (svc *Service) EncryptAhead(
 		if envelopes == nil {
 			envelopes = Envelopes{}
 		}
-		if stored, err := svc.Keys.Encrypt(it.Payload); err == nil { // on error the plan retries and fails the item
+		// On error the plan retries and fails the item.
+		if stored, err := svc.engine.Keys.Encrypt(it.Payload); err == nil {
 			envelopes[it] = stored
 		}
 	}
@@ -47,7 +48,7 @@ func (svc *Service) EncryptAhead(
 
 // Encrypts is State.Encrypts for a caller that does not hold the lock.
 func (svc *Service) Encrypts(tenant queend.ID, queue string) (required bool) {
-	svc.Locked(func() { required = svc.State.Encrypts(tenant, queue) })
+	svc.engine.Locked(func() { required = svc.state.Encrypts(tenant, queue) })
 	return required
 }
 
@@ -57,7 +58,7 @@ func (svc *Service) EncryptItems(tenant queend.ID, items []PushItem) Envelopes {
 }
 
 func (svc *Service) encryptItems(job engine.TaskKind, tenant queend.ID, items []PushItem) Envelopes {
-	if !svc.Keys.HasKey {
+	if !svc.engine.Keys.HasKey {
 		return nil
 	}
 	return svc.EncryptAhead(job, tenant, func(yield func(*PushItem) bool) {
@@ -73,14 +74,14 @@ func (svc *Service) encryptItems(job engine.TaskKind, tenant queend.ID, items []
 // is its encrypted form, if that is known already. If reason is set, the payload must not be stored.
 func (svc *Service) Protect(encrypts bool, payload, envelope []byte) (stored []byte, encrypted bool, reason string) {
 	switch {
-	case !encrypts || svc.Keys.AllowsPlaintext():
+	case !encrypts || svc.engine.Keys.AllowsPlaintext():
 		return payload, false, ""
 	case envelope != nil:
 		return envelope, true, ""
-	case !svc.Keys.HasKey:
+	case !svc.engine.Keys.HasKey:
 		return nil, false, reasonNoKey
 	}
-	stored, err := svc.Keys.Encrypt(payload)
+	stored, err := svc.engine.Keys.Encrypt(payload)
 	if err != nil {
 		return nil, false, reasonEncryptionFailed
 	}

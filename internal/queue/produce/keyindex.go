@@ -37,7 +37,7 @@ func (svc *Service) keyIndexOf(q *state.Queue) *keyIndex {
 		x = &keyIndex{space: keySpace(q), seed: maphash.MakeSeed()}
 		svc.keyIndexes[q.ID] = x
 	}
-	if x.built = x.built || x.buildStep(svc.State); !x.built {
+	if x.built = x.built || x.buildStep(svc.state); !x.built {
 		return nil
 	}
 	return x
@@ -95,8 +95,8 @@ func (x *keyIndex) dropExpired(now int64) {
 
 // DropExpiredKeys frees the memory of the indexes whose rows have expired.
 func (svc *Service) DropExpiredKeys() {
-	svc.LockedFor(engine.TaskSweep, func() {
-		now := svc.Now()
+	svc.engine.LockedFor(engine.TaskSweep, func() {
+		now := svc.engine.Now()
 		for id, x := range svc.keyIndexes {
 			if x.dropExpired(now); len(x.generations) == 0 {
 				delete(svc.keyIndexes, id)

@@ -15,11 +15,11 @@ const maxDrainingTargets = 1000
 // CheckMemory refuses the plan of a request if the memory gate does not allow what it adds (A20). Duplicates add
 // nothing.
 func (p *PushPlan) CheckMemory() error {
-	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
+	exhausted := p.svc.engine.MemoryLevel() == engine.MemoryExhausted
 	if !exhausted && !slices.ContainsFunc(p.targets.all, (*target).addsEntities) {
 		return nil // the usual case
 	}
-	allowance := p.svc.AllowanceFor(p.rec)
+	allowance := p.svc.engine.AllowanceFor(p.rec)
 	passes := p.rec.Drains && len(p.targets.all) <= max(maxDrainingTargets, allowance)
 	entities := 0
 	var refused *target
@@ -39,16 +39,16 @@ func (p *PushPlan) CheckMemory() error {
 		}
 	}
 	if refused != nil {
-		return p.svc.GrowthRefusal(refused.queue.name, entities)
+		return p.svc.engine.GrowthRefusal(refused.queue.name, entities)
 	}
-	return p.svc.CheckUnconsumed(unconsumed)
+	return p.svc.engine.CheckUnconsumed(unconsumed)
 }
 
 // CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate. At
 // MemoryExhausted their new partitions are slowed but not stopped, because what waits behind them may free memory.
 // It must be the last check of a plan.
 func (p *PushPlan) CheckMemoryReserve() error {
-	if p.svc.MemoryLevel() < engine.MemoryExhausted {
+	if p.svc.engine.MemoryLevel() < engine.MemoryExhausted {
 		return nil
 	}
 	partitions, queue := 0, ""
@@ -58,8 +58,8 @@ func (p *PushPlan) CheckMemoryReserve() error {
 			queue = tg.queue.name
 		}
 	}
-	if partitions > 0 && !p.svc.TakeReserve(partitions) {
-		return p.svc.MemoryRefusal(queue)
+	if partitions > 0 && !p.svc.engine.TakeReserve(partitions) {
+		return p.svc.engine.MemoryRefusal(queue)
 	}
 	return nil
 }
@@ -91,18 +91,18 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
 func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
-	allowance := svc.GrowthAllowance()
+	allowance := svc.engine.GrowthAllowance()
 	if len(items)*(1+svc.mostGroupEntities(tenant, items)) <= allowance {
 		return svc.checkUnconsumedAhead(tenant, items)
 	}
-	if svc.MemoryLevel() == engine.MemoryExhausted {
-		return svc.MemoryRefusal(items[0].Queue)
+	if svc.engine.MemoryLevel() == engine.MemoryExhausted {
+		return svc.engine.MemoryRefusal(items[0].Queue)
 	}
 	entities, seen := 0, map[partKey]bool{}
 	var refused *PushItem
-	most := svc.MostGrowth()
+	most := svc.engine.MostGrowth()
 	for part := range slices.Chunk(items, PartItems) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for i := range part {
 				it := &part[i]
 				entities += svc.expectedEntities(tenant, it, seen)
@@ -117,7 +117,7 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 		}
 	}
 	if refused != nil {
-		return svc.GrowthRefusal(refused.Queue, entities)
+		return svc.engine.GrowthRefusal(refused.Queue, entities)
 	}
 	return svc.checkUnconsumedAhead(tenant, items)
 }
@@ -125,10 +125,10 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 // mostGroupEntities returns the most that the groups add for any one of some items.
 func (svc *Service) mostGroupEntities(tenant queend.ID, items []PushItem) (most int) {
 	for part := range slices.Chunk(items, PartItems) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for i := range part {
 				if i == 0 || part[i].Queue != part[i-1].Queue {
-					most = max(most, engine.GroupEntities(svc.State.Queue(tenant, part[i].Queue), nil))
+					most = max(most, engine.GroupEntities(svc.state.Queue(tenant, part[i].Queue), nil))
 				}
 			}
 		})
@@ -142,8 +142,8 @@ func (svc *Service) expectedEntities(tenant queend.ID, it *PushItem, seen map[pa
 		return 1
 	}
 	name, exists := svc.expectedPartition(tenant, it)
-	if q := svc.State.Queue(tenant, it.Queue); engine.GroupEntities(q, nil) > 0 {
-		entities = engine.GroupEntities(q, svc.State.Partition(q, name))
+	if q := svc.state.Queue(tenant, it.Queue); engine.GroupEntities(q, nil) > 0 {
+		entities = engine.GroupEntities(q, svc.state.Partition(q, name))
 	}
 	if !exists {
 		entities++
@@ -160,12 +160,12 @@ func (svc *Service) expectedEntities(tenant queend.ID, it *PushItem, seen map[pa
 func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (err error) {
 	seen, added := map[partKey]bool{}, map[*state.Queue]int{}
 	for part := range slices.Chunk(items, PartItems) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			var q *state.Queue
 			for i := range part {
 				it := &part[i]
 				if q == nil || q.Name != it.Queue {
-					q = svc.State.Queue(tenant, it.Queue)
+					q = svc.state.Queue(tenant, it.Queue)
 				}
 				if !engine.AwaitsScheduler(q) {
 					continue
@@ -176,7 +176,7 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 					added[q]++
 				}
 			}
-			err = svc.CheckUnconsumed(added)
+			err = svc.engine.CheckUnconsumed(added)
 		})
 		if err != nil {
 			return err
@@ -188,12 +188,12 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 // expectedPartition is partitionFor without a plan. The default pool counts as existing. The caller
 // holds the lock.
 func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name string, exists bool) {
-	q := svc.State.Queue(tenant, it.Queue)
+	q := svc.state.Queue(tenant, it.Queue)
 	if q == nil {
 		return it.Partition, false
 	}
 	name, _ = it.partitionIn(&q.Options)
-	return name, svc.State.Partition(q, name) != nil || inDefaultPool(q, name)
+	return name, svc.state.Partition(q, name) != nil || inDefaultPool(q, name)
 }
 
 // spoolRequest is spoolPush for a whole request. The gate refuses it now, because it cannot when the spool drains.

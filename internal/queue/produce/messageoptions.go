@@ -35,7 +35,7 @@ var (
 
 // hasPriorities reports whether a queue exists and has the option priorities. The caller holds the lock.
 func (svc *Service) hasPriorities(tenant queend.ID, queue string) bool {
-	q := svc.State.Queue(tenant, queue)
+	q := svc.state.Queue(tenant, queue)
 	return q != nil && q.Options.Priorities
 }
 
@@ -90,7 +90,7 @@ func (p *PushPlan) acceptOptions(item *plannedItem) {
 // spoolOptions returns the options with which each item is spooled.
 func (svc *Service) spoolOptions(tenant queend.ID, items []PushItem) (options []MessageOptions, err error) {
 	options = make([]MessageOptions, len(items))
-	svc.Locked(func() {
+	svc.engine.Locked(func() {
 		for i := 0; i < len(items) && err == nil; i++ {
 			options[i], err = svc.optionsOfItem(tenant, &items[i])
 		}
@@ -100,6 +100,6 @@ func (svc *Service) spoolOptions(tenant queend.ID, items []PushItem) (options []
 
 // HasPriorities reports whether a queue exists and has the option priorities.
 func (svc *Service) HasPriorities(tenant queend.ID, queue string) (has bool) {
-	svc.Locked(func() { has = svc.hasPriorities(tenant, queue) })
+	svc.engine.Locked(func() { has = svc.hasPriorities(tenant, queue) })
 	return has
 }

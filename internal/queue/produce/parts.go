@@ -142,7 +142,7 @@ func (it *PushItem) partKey(i int, parallel *state.Options) partKey {
 
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
 	var err error
-	svc.Locked(func() { err = svc.ensureJobQueues(tenant, items) }) // their options decide the parts
+	svc.engine.Locked(func() { err = svc.ensureJobQueues(tenant, items) }) // their options decide the parts
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 		}
 		x.counted = true
 	}
-	if err := svc.Await(ctx, x.lsn); err != nil {
+	if err := svc.engine.Await(ctx, x.lsn); err != nil {
 		return nil, err
 	}
 	svc.traffic.Meters.PushRequests.Add(1)
@@ -232,7 +232,7 @@ func (p *PushPlan) tooWide() bool {
 		if q := tg.queue.live; q != nil {
 			work += len(q.Groups)
 		} else {
-			work += len(p.svc.State.Labels) // each may register a group on the new queue
+			work += len(p.svc.state.Labels) // each may register a group on the new queue
 		}
 	}
 	return work > PartWork

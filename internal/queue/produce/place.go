@@ -53,13 +53,13 @@ func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
 // none.
 func (svc *Service) parallelQueues(tenant queend.ID, items []PushItem) (found map[string]*state.Options) {
 	for part := range slices.Chunk(items, PartItems) {
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			for i := range part {
 				repeatsQueue := i > 0 && part[i].Queue == part[i-1].Queue
 				if repeatsQueue || found[part[i].Queue] != nil {
 					continue
 				}
-				if q := svc.State.Queue(tenant, part[i].Queue); q != nil && q.Options.Parallel {
+				if q := svc.state.Queue(tenant, part[i].Queue); q != nil && q.Options.Parallel {
 					if found == nil {
 						found = map[string]*state.Options{}
 					}

@@ -101,7 +101,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		p.acceptOptions(&item)
 	}
 	if item.id.IsZero() {
-		tg.minted = p.svc.NextMessageID(tg.minted, p.rec.Timestamp)
+		tg.minted = p.svc.engine.NextMessageID(tg.minted, p.rec.Timestamp)
 		item.id = tg.minted
 	}
 	if len(item.txn) == 0 {
@@ -133,7 +133,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		}
 	}
 	size := len(item.payload) + len(item.txn) + len(it.Headers) + len(p.producer) + MessageOverhead
-	if int64(tg.bytes+size) > p.svc.Config.EntryMaxBytes {
+	if int64(tg.bytes+size) > p.svc.engine.Config.EntryMaxBytes {
 		tg.tooLarge, p.tooLarge = true, true
 	}
 	if tg.tooLarge {
@@ -159,7 +159,7 @@ func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 		var hashes [step]uint64
 		wanted := make([]uint64, 0, step)
 		if q := p.queue(some[0].Queue).live; q != nil && some[0].Partition != some[len(some)-1].Partition {
-			p.svc.State.PrefetchByName(q, len(some), func(i int) string { return some[i].Partition })
+			p.svc.state.PrefetchByName(q, len(some), func(i int) string { return some[i].Partition })
 		}
 		for i := range some {
 			targets[i], hashes[i] = p.findTarget(&some[i]), segment.Hash(some[i].TxnID)
@@ -276,18 +276,18 @@ func (p *PushPlan) targetAt(key targetKey) *target {
 
 func (p *PushPlan) addTarget(key targetKey) *target {
 	tg := p.targets.add(key)
-	tg.factor = p.svc.Config.Rand.Uint64() | 1
+	tg.factor = p.svc.engine.Config.Rand.Uint64() | 1
 	if len(p.targets.all) == 1 {
 		tg.items = slices.Grow(tg.items, p.Size) // most requests name one partition
 	}
 	if key.queue.live != nil {
-		tg.live = p.svc.State.Partition(key.queue.live, key.name)
+		tg.live = p.svc.state.Partition(key.queue.live, key.name)
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.ID, tg.live.End
 		tg.since = p.windowStart(tg)
 	} else {
-		tg.id, tg.first = p.svc.State.ReservePartition(p.rec), p.firstOffset(key.queue)
+		tg.id, tg.first = p.svc.state.ReservePartition(p.rec), p.firstOffset(key.queue)
 	}
 	if key.queue.searchesPools() {
 		p.joinPool(tg)
@@ -298,7 +298,7 @@ func (p *PushPlan) addTarget(key targetKey) *target {
 // firstOffset returns the offset at which the new partitions of a queue begin.
 func (p *PushPlan) firstOffset(q *plannedQueue) queend.Offset {
 	if !q.knowsFirst {
-		q.first, q.knowsFirst = p.svc.FirstOffset(q.live), true
+		q.first, q.knowsFirst = p.svc.engine.FirstOffset(q.live), true
 	}
 	return q.first
 }
@@ -319,12 +319,12 @@ func (p *PushPlan) queue(name string) *plannedQueue {
 		q = new(plannedQueue)
 		p.queues[name] = q
 	}
-	q.name, q.live = name, p.svc.State.Queue(p.tenant, name)
+	q.name, q.live = name, p.svc.state.Queue(p.tenant, name)
 	q.frozen = p.lookup.WaitsFor(state.QueueKey{Tenant: p.tenant, Name: name})
 	if q.live != nil {
 		q.id, q.opts = q.live.ID, &q.live.Options
 	} else {
-		q.creation = p.svc.AddQueue(p.rec, p.tenant, name)
+		q.creation = p.svc.engine.AddQueue(p.rec, p.tenant, name)
 		q.id, q.opts = q.creation.ID, &q.creation.Options
 	}
 	return q
@@ -390,12 +390,12 @@ func (p *PushPlan) announce(tg *target, n int) {
 func (p *PushPlan) create(tg *target) {
 	if tg.queue.creation != nil && !tg.queue.added {
 		p.rec.Add(tg.queue.creation)
-		p.svc.AddLabelGroups(p.rec, tg.queue.creation)
+		p.svc.engine.AddLabelGroups(p.rec, tg.queue.creation)
 		tg.queue.added = true
 	}
 	if tg.live == nil {
 		p.rec.AddPartition(&state.PartitionNew{
-			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
+			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.engine.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
 		}, p.firstOffset(tg.queue))
 	}
 }
@@ -424,9 +424,9 @@ func (p *PushPlan) commit(drained func(*state.Record)) queend.LSN {
 	p.rec.Encoder.Grow(min(p.RecordSize(), RecordBytes))
 	for _, tg := range p.targets.all {
 		if drained == nil && p.rec.Size()+tg.bytes > RecordBytes && !p.rec.Empty() {
-			p.svc.Commit(p.rec)
+			p.svc.engine.Commit(p.rec)
 			reserved := *p.rec
-			p.rec = p.svc.Begin()
+			p.rec = p.svc.engine.Begin()
 			p.rec.Queues, p.rec.Partitions, p.rec.Groups = reserved.Queues, reserved.Partitions, reserved.Groups
 		}
 		p.emit(tg)
@@ -436,14 +436,14 @@ func (p *PushPlan) commit(drained func(*state.Record)) queend.LSN {
 	}
 	p.CountDelayed()
 	defer p.svc.Capacity.MakeRoom()
-	return p.svc.Commit(p.rec)
+	return p.svc.engine.Commit(p.rec)
 }
 
 // TargetQueues yields the queue of every partition of a committed plan.
 func (p *PushPlan) TargetQueues() iter.Seq[*state.Queue] {
 	return func(yield func(*state.Queue) bool) {
 		for _, tg := range p.targets.all {
-			if q := p.svc.State.Queues[tg.queue.id]; q != nil && !yield(q) {
+			if q := p.svc.state.Queues[tg.queue.id]; q != nil && !yield(q) {
 				return
 			}
 		}

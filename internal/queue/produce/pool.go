@@ -49,7 +49,7 @@ func (p *PushPlan) joinPool(tg *target) {
 
 func (p *PushPlan) newPool(first *target, name string) *plannedPool {
 	pool, q := &plannedPool{name: name}, first.queue
-	for live := range p.svc.State.PoolPartitions(q.live, name) {
+	for live := range p.svc.state.PoolPartitions(q.live, name) {
 		since := p.windowStart(first)
 		pool.stored = append(pool.stored, target{targetKey: targetKey{q, live.Name}, live: live, since: since})
 	}
@@ -64,18 +64,18 @@ func (svc *Service) Homes(q *state.Queue, name string, txn []byte) (all []*state
 			all = append(all, p)
 		}
 	}
-	add(svc.State.Partition(q, name))
+	add(svc.state.Partition(q, name))
 	home, _ := state.BaseName(name)
 	mayBePool := q.Options.Parallel || hasHadPools(q)
 	if !mayBePool || !state.IsPoolName(home) {
 		return all
 	}
 	pool := state.PoolName(home)
-	for p := range svc.State.PoolPartitions(q, pool) {
+	for p := range svc.state.PoolPartitions(q, pool) {
 		add(p)
 	}
 	if numbered, wasSpread := q.Options.SpreadTo(pool, txn); wasSpread {
-		add(svc.State.Partition(q, numbered))
+		add(svc.state.Partition(q, numbered))
 	}
 	return all
 }
@@ -131,7 +131,7 @@ func (p *PushPlan) searchPool(tg *target, item *plannedItem, out *pushOutcome) (
 		}
 	}
 	if name, wasSpread := tg.queue.opts.SpreadTo(tg.pool.name, item.TxnID); wasSpread {
-		live := p.svc.State.Partition(tg.queue.live, name)
+		live := p.svc.state.Partition(tg.queue.live, name)
 		if has(&target{targetKey: tg.targetKey, live: live, maxKey: math.MaxUint64}) {
 			return name, true
 		}

@@ -16,12 +16,14 @@ import (
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
 	"queend/internal/queue/retention"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
 // Service stores pushed messages. It is safe for concurrent use.
 type Service struct {
-	*engine.Engine
+	engine  *engine.Engine
+	state   *state.State
 	store   *store.Store
 	traffic *traffic.Recorder
 
@@ -49,7 +51,7 @@ func New(
 	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *retention.Capacity,
 ) *Service {
 	return &Service{
-		Engine: e, store: st, traffic: tr, Capacity: limits,
+		engine: e, state: e.State, store: st, traffic: tr, Capacity: limits,
 		keyIndexes: map[queend.QueueID]*keyIndex{}, DrainSignal: make(chan struct{}, 1),
 	}
 }

@@ -61,7 +61,7 @@ func (svc *Service) Push(
 // admitItems checks items and reserves write budget for them.
 func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
 	if size, err = checkItems(items); err == nil {
-		release, err = svc.Admit(ctx, size)
+		release, err = svc.engine.Admit(ctx, size)
 	}
 	return size, release, err
 }
@@ -99,7 +99,7 @@ func (svc *Service) storePush(
 	if spool || err != nil {
 		return nil, spool, err
 	}
-	if err := svc.Await(ctx, lsn); err != nil {
+	if err := svc.engine.Await(ctx, lsn); err != nil {
 		return nil, false, err
 	}
 	svc.countPush(results)
@@ -127,7 +127,7 @@ func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushIte
 	}
 	defer c.lookup.Release()
 	var step pushStep
-	err = svc.PlanFor(job, func() bool {
+	err = svc.engine.PlanFor(job, func() bool {
 		step = c.attempt()
 		return step != stepRead
 	}, c.lookup.Load)
@@ -181,12 +181,12 @@ func (c *pushCall) attempt() pushStep {
 	if c.refused != nil {
 		return stepDone
 	}
-	if ordinary && svc.State.Maintenance {
+	if ordinary && svc.state.Maintenance {
 		return stepSpool
 	}
 	p, rec := &svc.spare.plan, &svc.spare.record
 	defer svc.spare.clear()
-	rec.Reset(svc.NextTimestamp())
+	rec.Reset(svc.engine.NextTimestamp())
 	p.begin(svc, rec, c.lookup, c.tenant, c.producer)
 	p.Envelopes = c.envelopes
 	ready := p.addAll(c.items, c.results)
@@ -226,7 +226,7 @@ func (svc *Service) ensureJobQueues(tenant queend.ID, items []PushItem) error {
 		if !it.Jobs || isKnown {
 			continue
 		}
-		if err := svc.EnsureJobQueue(tenant, it.Queue); err != nil {
+		if err := svc.engine.EnsureJobQueue(tenant, it.Queue); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func (p *PushPlan) NeverFits() bool {
 // first part, when its duplicates are not known yet.
 func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []PushItem) (err error) {
 	limited := false
-	svc.Locked(func() { limited = svc.Capacity.Limits() && !svc.State.Maintenance })
+	svc.engine.Locked(func() { limited = svc.Capacity.Limits() && !svc.state.Maintenance })
 	if !limited {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 		sizes[it.Queue] = size
 	}
 	for name, size := range sizes {
-		svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size, true) })
+		svc.engine.Locked(func() { err = svc.Capacity.Check(svc.state.Queue(tenant, name), size, true) })
 		if err != nil {
 			return err
 		}
@@ -80,8 +80,8 @@ func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err err
 		if !slices.ContainsFunc(part, PushItem.delayed) && !slices.ContainsFunc(part, PushItem.hasOptions) {
 			continue
 		}
-		svc.Locked(func() {
-			now := svc.Now()
+		svc.engine.Locked(func() {
+			now := svc.engine.Now()
 			for i := 0; i < len(part) && err == nil; i++ {
 				if _, err = svc.optionsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
 					err = svc.checkDelayed(&part[i], now)

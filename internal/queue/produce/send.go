@@ -53,7 +53,7 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 	defer release()
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
 	for err = errIndexing; err == errIndexing || err == errFrozen; {
-		svc.Locked(func() { err = x.commit() })
+		svc.engine.Locked(func() { err = x.commit() })
 		if err == errFrozen {
 			<-x.thawed
 		}
@@ -63,7 +63,7 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		return sentOf(results), err
 	}
 	if err == nil {
-		err = svc.Await(ctx, x.lsn)
+		err = svc.engine.Await(ctx, x.lsn)
 	}
 	if err != nil {
 		return nil, err
@@ -78,12 +78,12 @@ func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 		return nil, err
 	}
 	size, err := checkItems(r.Items)
-	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {
+	if err = cmp.Or(err, svc.engine.DiskRefusal()); err != nil {
 		return nil, err
 	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
-	svc.Locked(func() {
-		if err = engine.ErrMustWait; svc.Admission.Fits(batch.bytes + size) {
+	svc.engine.Locked(func() {
+		if err = engine.ErrMustWait; svc.engine.Admission.Fits(batch.bytes + size) {
 			err = x.commit()
 		}
 	})
@@ -134,17 +134,17 @@ type sending struct {
 // commit plans and commits the items. The caller holds the lock.
 func (x *sending) commit() (err error) {
 	svc, keyed := x.svc, len(x.Keys) > 0
-	q := svc.State.Queue(x.Tenant, x.Queue)
-	x.thawed = svc.FrozenUntil(state.QueueKey{Tenant: x.Tenant, Name: x.Queue})
+	q := svc.state.Queue(x.Tenant, x.Queue)
+	x.thawed = svc.engine.FrozenUntil(state.QueueKey{Tenant: x.Tenant, Name: x.Queue})
 	var index *keyIndex
 	switch {
 	case x.thawed != nil:
 		return errFrozen
 	case q == nil || q.IsInternal():
 		return engine.NoSuchQueue(x.Queue)
-	case svc.State.Maintenance && keyed:
+	case svc.state.Maintenance && keyed:
 		return engine.Refuse(engine.CodeMaintenance, "push maintenance is on: messages that must be checked for duplicates across partitions are refused")
-	case svc.State.Maintenance:
+	case svc.state.Maintenance:
 		return errMustSpool
 	case keyed:
 		if index = svc.keyIndexOf(q); index == nil {
@@ -153,7 +153,7 @@ func (x *sending) commit() (err error) {
 	}
 	p, rec := &svc.spare.plan, &svc.spare.record
 	defer svc.spare.clear()
-	rec.Reset(svc.NextTimestamp())
+	rec.Reset(svc.engine.NextTimestamp())
 	p.begin(svc, rec, nil, x.Tenant, x.Producer)
 	p.Size, p.Envelopes = len(x.Items), x.envelopes
 	var row *state.RowSet
@@ -172,10 +172,10 @@ func (x *sending) commit() (err error) {
 		index.add(&row.Row)
 	}
 	p.Finish()
-	svc.NoteSQSSend(rec, q)
+	svc.engine.NoteSQSSend(rec, q)
 	rec.Totals.PushRequests++
 	p.CountDelayed()
-	x.lsn = svc.Commit(rec)
+	x.lsn = svc.engine.Commit(rec)
 	svc.Capacity.MakeRoom()
 	return nil
 }

@@ -50,7 +50,7 @@ func findKeyLine(value, key string) (sent Sent, found bool, err error) {
 
 // addKeyed plans the items whose keys are new, and returns the row of those keys, or nil if there is none.
 func (x *sending) addKeyed(p *PushPlan, index *keyIndex) (*state.RowSet, error) {
-	s, now := x.svc.State, p.rec.Timestamp
+	s, now := x.svc.state, p.rec.Timestamp
 	value := make([]byte, 0, len(x.Keys)*(len(x.Keys[0])+80))
 	for i, key := range x.Keys {
 		var found bool
@@ -78,7 +78,7 @@ func (x *sending) addKeyed(p *PushPlan, index *keyIndex) (*state.RowSet, error) 
 	}
 	row := state.Row{Key: index.space, Version: s.ReserveVersion(p.rec), Expires: now + x.KeySeconds*state.Second, Updated: now, Value: string(value)}
 	row.Name = keyRowName(row.Version)
-	if limit := x.svc.Config.KVMaxBytes; s.Rows.Bytes+row.Size() > limit {
+	if limit := x.svc.engine.Config.KVMaxBytes; s.Rows.Bytes+row.Size() > limit {
 		return nil, engine.Refuse(engine.CodeOverloaded,
 			fmt.Sprintf("the key-value store, which holds the deduplication ids, is full: raise QUEEN_KV_MAX_MB above %d", limit>>20))
 	}
@@ -92,9 +92,9 @@ const forgetKeysStep = 512
 func (svc *Service) ForgetKeys(ctx context.Context, tenant queend.ID, queue string) error {
 	var space state.Key
 	var rows state.View[state.Row]
-	svc.Locked(func() {
-		if q := svc.State.Queue(tenant, queue); q != nil {
-			space, rows = keySpace(q), svc.State.Rows.Frozen()
+	svc.engine.Locked(func() {
+		if q := svc.state.Queue(tenant, queue); q != nil {
+			space, rows = keySpace(q), svc.state.Rows.Frozen()
 			delete(svc.keyIndexes, q.ID)
 		}
 	})
@@ -103,18 +103,18 @@ func (svc *Service) ForgetKeys(ctx context.Context, tenant queend.ID, queue stri
 	}
 	var step []state.Key
 	remove := func() {
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, key := range step {
 			rec.Add(&state.RowGone{Key: key})
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		step = step[:0]
 	}
 	for row := range rows.WithPrefix(space, "") {
 		if step = append(step, row.Key); len(step) == forgetKeysStep {
-			svc.Locked(remove)
+			svc.engine.Locked(remove)
 		}
 	}
-	svc.Locked(remove)
-	return svc.AwaitAll(ctx)
+	svc.engine.Locked(remove)
+	return svc.engine.AwaitAll(ctx)
 }

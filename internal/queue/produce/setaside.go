@@ -53,13 +53,13 @@ func (svc *Service) ListSetAside(ctx context.Context, after string, limit int) (
 	if page, err = svc.readFailed(last+1, limit); err != nil {
 		return nil, err
 	}
-	return page, svc.AwaitAll(ctx)
+	return page, svc.engine.AwaitAll(ctx)
 }
 
 func (svc *Service) readFailed(from queend.Offset, limit int) (page []SetAside, err error) {
 	var view *store.View
-	svc.Locked(func() {
-		if _, failed := svc.State.SpoolPartitions(); failed != nil {
+	svc.engine.Locked(func() {
+		if _, failed := svc.state.SpoolPartitions(); failed != nil {
 			view = svc.store.View(failed, min(max(from, failed.Start), failed.End), int64(limit))
 		}
 	})
@@ -82,7 +82,7 @@ func (svc *Service) decodeSetAside(at queend.Offset, raw []byte) SetAside {
 	}
 	out.Tenant, out.Queue, out.Partition, out.Message = rec.Tenant, rec.Queue, rec.Partition, rec.Message
 	if m := &out.Message; m.Encrypted {
-		payload, decrypted := svc.Keys.Decrypt(m.Payload)
+		payload, decrypted := svc.engine.Keys.Decrypt(m.Payload)
 		m.Payload, m.Encrypted = payload, !decrypted
 	}
 	return out
@@ -96,15 +96,15 @@ func (svc *Service) ClearSetAside(ctx context.Context, through string) (deleted 
 		return 0, err
 	}
 	var lsn queend.LSN
-	svc.Locked(func() {
-		rec := svc.Begin()
-		if _, failed := svc.State.SpoolPartitions(); failed == nil || last >= failed.End {
+	svc.engine.Locked(func() {
+		rec := svc.engine.Begin()
+		if _, failed := svc.state.SpoolPartitions(); failed == nil || last >= failed.End {
 			err = refuseSetAsideID(through)
 		} else if last >= failed.Start {
 			deleted = int64(last + 1 - failed.Start)
 			rec.Add(&state.LogStart{Partition: failed.ID, Start: last + 1})
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	return deleted, cmp.Or(svc.Await(ctx, lsn), err)
+	return deleted, cmp.Or(svc.engine.Await(ctx, lsn), err)
 }

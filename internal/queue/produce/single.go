@@ -37,21 +37,21 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 // EnsurePartition returns the partition of an item, after creating it and its queue as a push would.
 // The caller holds the lock.
 func (svc *Service) EnsurePartition(tenant queend.ID, it *PushItem) *state.Partition {
-	p := svc.NewPushPlan(svc.Begin(), nil, tenant, nil)
+	p := svc.NewPushPlan(svc.engine.Begin(), nil, tenant, nil)
 	tg := p.target(it)
 	p.create(tg)
-	svc.Commit(p.rec)
-	return svc.State.Partitions.Get(tg.id)
+	svc.engine.Commit(p.rec)
+	return svc.state.Partitions.Get(tg.id)
 }
 
 // PushInternal stores a message in one of the broker's own queues, without counting it in the
 // totals. Those queues neither deduplicate nor encrypt, so only the message's size can make it
 // fail. The caller holds the lock.
 func (svc *Service) PushInternal(tenant queend.ID, queue, partition string, m *segment.Message) (lsn queend.LSN, reason string) {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	result, _ := svc.PlanOne(rec, nil, tenant, nil, &PushItem{
 		Queue: queue, Partition: partition, id: m.ID, TxnID: m.TxnID, Payload: m.Payload, encrypted: m.Encrypted,
 	})
 	rec.Totals = state.Totals{}
-	return svc.Commit(rec), result.Error
+	return svc.engine.Commit(rec), result.Error
 }

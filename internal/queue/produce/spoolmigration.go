@@ -26,8 +26,8 @@ const migrationRowsLast = 30 * state.Day
 // precede all requests and background work, so that later pushes come after those of the files.
 func (svc *Service) MigrateSpoolFiles() (found bool, err error) {
 	var drained state.SpoolPosition
-	svc.LockedFor(engine.TaskSpool, func() { drained = svc.State.SpoolPosition })
-	for _, dir := range SpoolDirs(svc.Config.Dir, svc.Config.SpoolDir) {
+	svc.engine.LockedFor(engine.TaskSpool, func() { drained = svc.state.SpoolPosition })
+	for _, dir := range SpoolDirs(svc.engine.Config.Dir, svc.engine.Config.SpoolDir) {
 		files, err := SpoolFiles(dir, drained)
 		if err != nil {
 			return found, fmt.Errorf("looking for spool files: %w", err)
@@ -62,12 +62,12 @@ func (svc *Service) migrateFile(f SpoolFile) error {
 		pending, setAside = pending+len(step.pending), setAside+len(step.failed)
 	}
 	// The last step may be that of an earlier process, and until it is synced the file is the only safe copy.
-	if err := svc.AwaitSynced(svc.Log.Last()); err != nil {
+	if err := svc.engine.AwaitSynced(svc.engine.Log.Last()); err != nil {
 		return err
 	}
-	svc.Config.Log.Info("spool: a file was moved into the log", "file", f.Path, "pending", pending)
+	svc.engine.Config.Log.Info("spool: a file was moved into the log", "file", f.Path, "pending", pending)
 	if setAside > 0 {
-		svc.Config.Log.Error("spool: records of a file are set aside", "file", f.Path, "records", setAside,
+		svc.engine.Config.Log.Error("spool: records of a file are set aside", "file", f.Path, "records", setAside,
 			"see", "queend spool list")
 	}
 	return datadir.ChangeDir(filepath.Dir(f.Path), func() error { return os.Remove(f.Path) })
@@ -75,8 +75,8 @@ func (svc *Service) migrateFile(f SpoolFile) error {
 
 // migratedUpTo returns the position in the row of a file, or 0 without one.
 func (svc *Service) migratedUpTo(key state.Key) (at int64, err error) {
-	svc.LockedFor(engine.TaskSpool, func() {
-		if row, begun := svc.State.Rows.Get(key); begun {
+	svc.engine.LockedFor(engine.TaskSpool, func() {
+		if row, begun := svc.state.Rows.Get(key); begun {
 			at, err = strconv.ParseInt(row.Value, 10, 64)
 		}
 	})
@@ -98,7 +98,7 @@ func (svc *Service) cutStep(data []byte, setAside bool) (step migrationStep) {
 		rec, err := DecodeSpoolRecord(raw)
 		switch {
 		case err != nil:
-			step.failed = append(step.failed, queueMessage(svc.NewID(engine.TaskSpool), raw))
+			step.failed = append(step.failed, queueMessage(svc.engine.NewID(engine.TaskSpool), raw))
 		case setAside:
 			step.failed = append(step.failed, queueMessage(rec.Message.ID, raw))
 		default:
@@ -111,18 +111,18 @@ func (svc *Service) cutStep(data []byte, setAside bool) (step migrationStep) {
 // commitStep logs a step that ends at a position. It then does the background work that bounds the memory and the log.
 func (svc *Service) commitStep(step *migrationStep, key state.Key, end int64) error {
 	var lsn queend.LSN
-	svc.LockedFor(engine.TaskSpool, func() {
+	svc.engine.LockedFor(engine.TaskSpool, func() {
 		pending, failed := svc.ensureSpoolQueue()
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		addMessages(rec, pending, step.pending)
 		addMessages(rec, failed, step.failed)
 		rec.Add(&state.RowSet{Row: state.Row{
 			Key: key, Value: strconv.FormatInt(end, 10),
 			Updated: rec.Timestamp, Expires: rec.Timestamp + migrationRowsLast,
 		}})
-		lsn = svc.Commit(rec)
+		lsn = svc.engine.Commit(rec)
 	})
-	if err := svc.Await(svc.Background, lsn); err != nil {
+	if err := svc.engine.Await(svc.engine.Background, lsn); err != nil {
 		return err
 	}
 	if err := svc.store.FlushIfDue(); err != nil {

@@ -22,7 +22,7 @@ func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *s
 	results := svc.spoolItems(tenant, producer, items, options)
 	svc.WakeDrain() // maintenance may have ended since the caller checked
 	svc.countPush(results)
-	return results, svc.AwaitAll(ctx)
+	return results, svc.engine.AwaitAll(ctx)
 }
 
 // spoolItems assigns ids and appends the items to the log.
@@ -33,17 +33,17 @@ func (svc *Service) spoolItems(
 	defer svc.spoolOrder.Unlock()
 	var id queend.ID
 	encrypts := make([]bool, len(items))
-	svc.Locked(func() {
-		svc.lastSpooled = max(svc.Begin().Timestamp, svc.lastSpooled+1)
-		id = svc.NextMessageID(id, svc.lastSpooled)
+	svc.engine.Locked(func() {
+		svc.lastSpooled = max(svc.engine.Begin().Timestamp, svc.lastSpooled+1)
+		id = svc.engine.NextMessageID(id, svc.lastSpooled)
 		for i := range items {
-			encrypts[i] = svc.State.Encrypts(tenant, items[i].Queue)
+			encrypts[i] = svc.state.Encrypts(tenant, items[i].Queue)
 		}
 	})
 	var spooled []segment.Message
 	results := make([]PushResult, len(items))
 	for i := range items {
-		id = svc.NextMessageID(id, 0)
+		id = svc.engine.NextMessageID(id, 0)
 		it, m := &items[i], svc.spoolMessage(&items[i], cmp.Or(items[i].id, id), producer)
 		options[i].SetOn(m)
 		results[i] = PushResult{Status: PushBuffered, ID: m.ID, TxnID: m.TxnID, Queue: it.Queue, Offset: queend.NoOffset}
@@ -73,7 +73,7 @@ func (svc *Service) spoolMessage(it *PushItem, id queend.ID, producer *string) *
 func (svc *Service) spoolable(m *segment.Message, encrypts bool) (reason string) {
 	m.Payload, m.Encrypted, reason = svc.Protect(encrypts, m.Payload, nil)
 	size := len(m.Payload) + len(m.TxnID) + len(m.Headers) + len(m.Producer) + MessageOverhead // as PushPlan.Add counts
-	if reason == "" && int64(size) > svc.Config.EntryMaxBytes {
+	if reason == "" && int64(size) > svc.engine.Config.EntryMaxBytes {
 		return ReasonTooLarge
 	}
 	return reason

@@ -27,11 +27,11 @@ func (svc *Service) appendPending(messages []segment.Message) {
 		for ; n < len(messages) && size+len(messages[n].Payload) <= RecordBytes; n++ {
 			size += len(messages[n].Payload)
 		}
-		svc.Locked(func() {
+		svc.engine.Locked(func() {
 			pending, _ := svc.ensureSpoolQueue()
-			rec := svc.Begin()
+			rec := svc.engine.Begin()
 			addMessages(rec, pending, messages[:n])
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 		})
 		messages = messages[n:]
 	}
@@ -39,24 +39,24 @@ func (svc *Service) appendPending(messages []segment.Message) {
 
 // HasSpooled reports whether pushes wait in the spool. The caller holds the lock.
 func (svc *Service) HasSpooled() bool {
-	pending, _ := svc.State.SpoolPartitions()
+	pending, _ := svc.state.SpoolPartitions()
 	return pending != nil && pending.Retained() > 0
 }
 
 // ensureSpoolQueue returns the partitions of the queue, and creates it if needed. No retention rule
 // applies to it. The caller holds the lock.
 func (svc *Service) ensureSpoolQueue() (pending, failed *state.Partition) {
-	if pending, failed := svc.State.SpoolPartitions(); pending != nil {
+	if pending, failed := svc.state.SpoolPartitions(); pending != nil {
 		return pending, failed
 	}
-	rec := svc.Begin()
-	q := svc.AddQueue(rec, state.DefaultTenant, state.SpoolQueue)
+	rec := svc.engine.Begin()
+	q := svc.engine.AddQueue(rec, state.DefaultTenant, state.SpoolQueue)
 	q.Namespace, q.Task, q.Options = "", "", state.Options{}
 	rec.Add(q)
-	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolPendingPartition))
-	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolFailedPartition))
-	svc.Commit(rec)
-	return svc.State.SpoolPartitions()
+	rec.Add(svc.engine.NewPartition(rec, q.ID, state.SpoolPendingPartition))
+	rec.Add(svc.engine.NewPartition(rec, q.ID, state.SpoolFailedPartition))
+	svc.engine.Commit(rec)
+	return svc.state.SpoolPartitions()
 }
 
 // addMessages adds the event that appends messages to a partition, if there are any.
@@ -96,8 +96,8 @@ func (svc *Service) CountSpool() (counts SpoolCounts, err error) {
 	size.mu.Lock()
 	defer size.mu.Unlock()
 	var view *store.View
-	svc.Locked(func() {
-		if pending, failed := svc.State.SpoolPartitions(); pending != nil {
+	svc.engine.Locked(func() {
+		if pending, failed := svc.state.SpoolPartitions(); pending != nil {
 			counts.Pending, counts.Failed = pending.Retained(), failed.Retained()
 			if size.start != failed.Start {
 				size.start, size.end, size.bytes = failed.Start, failed.Start, 0

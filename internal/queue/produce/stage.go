@@ -49,7 +49,7 @@ const (
 // stage stores items of one partition. If stored is false, nothing has changed.
 func (x *largePush) stage(at []int32) (stored bool, err error) {
 	s, sample := staging{largePush: x}, &x.items[at[0]]
-	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, sample) })
+	x.svc.engine.Locked(func() { _, _, s.basis = s.begin(nil, sample) })
 	if _, isJob := sample.poolOf(&s.basis.opts); isJob || s.basis.maintenance {
 		return false, nil
 	}
@@ -70,26 +70,26 @@ func (x *largePush) stage(at []int32) (stored bool, err error) {
 	if len(s.encoder.Buf) < cap(s.encoder.Buf)/2 { // the tail would keep the unused capacity too
 		s.encoder.Buf = append(make([]byte, 0, len(s.encoder.Buf)+stagingSuffix), s.encoder.Buf...)
 	}
-	x.svc.Locked(func() { stored = s.commit(sample) })
+	x.svc.engine.Locked(func() { stored = s.commit(sample) })
 	if stored {
 		s.conclude(at, firsts)
 	}
 	for more := stored; more; { // index the ids while the log writes, before the client can look them up
-		x.svc.Locked(func() { more = x.svc.State.AdvanceIndex() })
+		x.svc.engine.Locked(func() { more = x.svc.state.AdvanceIndex() })
 	}
 	return stored, nil
 }
 
 // begin starts a plan for the partition of an item. The caller holds the lock.
 func (s *staging) begin(lookup *store.IDLookup, it *PushItem) (*PushPlan, *target, stagingBasis) {
-	p := s.svc.NewPushPlan(s.svc.Begin(), lookup, s.tenant, s.producer)
+	p := s.svc.NewPushPlan(s.svc.engine.Begin(), lookup, s.tenant, s.producer)
 	p.targets = targetSet{all: s.targets.all[:0]}
 	for _, tg := range s.targets.all {
 		*tg = target{items: tg.items[:0], seen: tg.seen[:0]}
 	}
 	tg := p.target(it)
 	s.targets = p.targets
-	return p, tg, stagingBasis{tg.queue.live, tg.live, *tg.queue.opts, tg.first, s.svc.State.Maintenance}
+	return p, tg, stagingBasis{tg.queue.live, tg.live, *tg.queue.opts, tg.first, s.svc.state.Maintenance}
 }
 
 // firstOfEachID is FirstEqual for the transaction ids; nil when no item has one.
@@ -110,7 +110,7 @@ func (s *staging) firstOfEachID(at []int32) []int32 {
 }
 
 func (s *staging) encrypts() bool {
-	return s.basis.opts.EncryptionEnabled && s.svc.Config.EncryptionKey != nil
+	return s.basis.opts.EncryptionEnabled && s.svc.engine.Config.EncryptionKey != nil
 }
 
 // reserve allocates the record's buffer once.
@@ -123,7 +123,8 @@ func (s *staging) reserve(at []int32) {
 			size += base64.StdEncoding.EncodedLen(len(it.Payload)) - len(it.Payload) + encryption.EnvelopeOverhead
 		}
 	}
-	s.encoder.Buf = make([]byte, stagingPrefix, stagingPrefix+min(size, int(s.svc.Config.EntryMaxBytes))+stagingSuffix)
+	s.encoder.Buf = make([]byte, stagingPrefix,
+		stagingPrefix+min(size, int(s.svc.engine.Config.EntryMaxBytes))+stagingSuffix)
 }
 
 // add plans and encodes the next items, whose transaction ids all differ. valid is false
@@ -162,7 +163,7 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 // commit stores the messages, unless the basis has changed. The caller holds the lock.
 func (s *staging) commit(sample *PushItem) (valid bool) {
 	p, tg, basis := s.begin(nil, sample)
-	frozen := s.svc.FrozenUntil(state.QueueKey{Tenant: s.tenant, Name: sample.Queue}) != nil
+	frozen := s.svc.engine.FrozenUntil(state.QueueKey{Tenant: s.tenant, Name: sample.Queue}) != nil
 	if basis != s.basis || frozen {
 		return false
 	}
@@ -179,7 +180,7 @@ func (s *staging) commit(sample *PushItem) (valid bool) {
 	if !s.counted {
 		rec.Totals.PushRequests++
 	}
-	s.lsn = s.svc.Commit(rec)
+	s.lsn = s.svc.engine.Commit(rec)
 	s.svc.Capacity.MakeRoom()
 	return true
 }

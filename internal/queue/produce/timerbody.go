@@ -81,7 +81,7 @@ func (svc *Service) MoveTimer(rec *state.Record, timer state.Timer, body *TimerB
 }
 
 func (svc *Service) addTimer(rec *state.Record, timer state.Timer, body *TimerBody, version byte) {
-	slot := svc.nextTimerSlot(rec, max(timer.FiresAt(svc.State.Clock.Offset()), rec.Timestamp)/timerPeriod)
+	slot := svc.nextTimerSlot(rec, max(timer.FiresAt(svc.state.Clock.Offset()), rec.Timestamp)/timerPeriod)
 	m := body.Message
 	m.Payload = body.encode(version)
 	rec.AddMessage(slot.Partition, slot.Offset, &m)
@@ -95,10 +95,10 @@ func (svc *Service) addTimer(rec *state.Record, timer state.Timer, body *TimerBo
 func (svc *Service) nextTimerSlot(rec *state.Record, period int64) *state.Address {
 	if rec.TimerSlots == nil {
 		rec.TimerSlots = &state.TimerSlots{Next: map[int64]*state.Address{}}
-		if q := svc.State.Queue(state.DefaultTenant, state.TimersQueue); q != nil {
+		if q := svc.state.Queue(state.DefaultTenant, state.TimersQueue); q != nil {
 			rec.TimerSlots.Queue = q.ID
 		} else {
-			ev := svc.AddQueue(rec, state.DefaultTenant, state.TimersQueue)
+			ev := svc.engine.AddQueue(rec, state.DefaultTenant, state.TimersQueue)
 			ev.Namespace, ev.Task, ev.Options = "", "", state.Options{}
 			rec.Add(ev)
 			rec.TimerSlots.Queue = ev.ID
@@ -109,10 +109,10 @@ func (svc *Service) nextTimerSlot(rec *state.Record, period int64) *state.Addres
 		return slot
 	}
 	name, slot := strconv.FormatInt(period, 10), &state.Address{}
-	if p := svc.State.PartitionNamed(state.DefaultTenant, state.TimersQueue, name); p != nil {
+	if p := svc.state.PartitionNamed(state.DefaultTenant, state.TimersQueue, name); p != nil {
 		slot.Partition, slot.Offset = p.ID, p.End
 	} else {
-		ev := svc.NewPartition(rec, slots.Queue, name)
+		ev := svc.engine.NewPartition(rec, slots.Queue, name)
 		rec.Add(ev)
 		slot.Partition = ev.ID
 	}

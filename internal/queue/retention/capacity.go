@@ -23,7 +23,8 @@ import (
 
 // Capacity counts the backlogs of limited queues. The state lock guards it.
 type Capacity struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	store    *store.Store
 	losses   *LossCounter
 	delivery *delivery.Dispatcher
@@ -44,7 +45,7 @@ type Capacity struct {
 // NewCapacity returns a Capacity. Call Restore after recovery.
 func NewCapacity(e *engine.Engine, st *store.Store, d *delivery.Dispatcher, losses *LossCounter) *Capacity {
 	return &Capacity{
-		Engine: e, store: st, delivery: d, losses: losses,
+		engine: e, state: e.State, store: st, delivery: d, losses: losses,
 		backlogs: map[*state.Queue]*backlog{}, Signal: make(chan struct{}, 1),
 	}
 }
@@ -70,7 +71,7 @@ func (svc *Capacity) Check(q *state.Queue, more Size, mayDrop bool) error {
 		refuseAbove(q, "maxMessages", q.Options.MaxMessages, b.Messages, more.Messages),
 		refuseAbove(q, "maxBytes", q.Options.MaxBytes, b.Bytes, more.Bytes))
 	if err != nil {
-		b.noteRefusal(more, svc.Now())
+		b.noteRefusal(more, svc.engine.Now())
 	}
 	return err
 }

@@ -39,21 +39,21 @@ func (svc *Capacity) Run() (err error) {
 	lookup := svc.store.NewLocalLookup().For(engine.TaskOverflow)
 	defer lookup.Release()
 	var unreadable error // which must not stop the dropping
-	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
+	for more, round := svc.engine.Plans(), 1; more && err == nil && !svc.engine.Stopping(); round++ {
 		if round%lookupRounds == 0 {
 			lookup.Release()
 		}
 		unreadable = cmp.Or(unreadable, svc.readUnread())
-		svc.LockedFor(engine.TaskOverflow, func() {
+		svc.engine.LockedFor(engine.TaskOverflow, func() {
 			for _, b := range svc.overfull {
-				svc.ContinueSweep(b)
+				svc.engine.ContinueSweep(b)
 			}
 			svc.dropOverflow(lookup)
 			more = len(svc.overfull) > 0
 		})
 		err = lookup.Load()
 	}
-	svc.LockedFor(engine.TaskOverflow, func() { svc.readFailed = err != nil })
+	svc.engine.LockedFor(engine.TaskOverflow, func() { svc.readFailed = err != nil })
 	return cmp.Or(err, unreadable)
 }
 
@@ -71,7 +71,7 @@ func (svc *Capacity) dropOverflow(lookup *store.IDLookup) {
 // own time is exact, and so only the timestamps that decide the order are read.
 func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	svc.update(b)
-	if svc.IsSweeping(b) || b.unread {
+	if svc.engine.IsSweeping(b) || b.unread {
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}
@@ -99,13 +99,13 @@ func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) 
 		b.setTime(s, time, true)
 	}
 	if len(starts) > 0 {
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, id := range slices.Sorted(maps.Keys(starts)) {
-			p := svc.State.Partitions.Get(id)
+			p := svc.state.Partitions.Get(id)
 			svc.losses.NoteRemoval(nil, p, starts[id], ByDropOldest, rec.Timestamp)
 			engine.Discard(rec, p, starts[id], false) // ending a lease would break the order
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 	}
 	return !b.overflows()
 }

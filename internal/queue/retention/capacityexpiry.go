@@ -28,8 +28,8 @@ const (
 
 // Expire frees the room of the expired messages in crowded queues. An unreadable partition does not stop it.
 func (svc *Capacity) Expire() (err error) {
-	if !svc.Plans() {
-		svc.LockedFor(engine.TaskOverflow, svc.markUnread)
+	if !svc.engine.Plans() {
+		svc.engine.LockedFor(engine.TaskOverflow, svc.markUnread)
 		return nil
 	}
 	due := svc.dueForExpiry()
@@ -37,7 +37,7 @@ func (svc *Capacity) Expire() (err error) {
 		err = cmp.Or(err, svc.expire(id))
 	}
 	if len(due) > 0 {
-		svc.Report(engine.TaskOverflow, err)
+		svc.engine.Report(engine.TaskOverflow, err)
 	}
 	return err
 }
@@ -51,16 +51,16 @@ func (svc *Capacity) markUnread() {
 // readUnread is Expire for Run, which would otherwise drop living messages to make room for expired ones.
 func (svc *Capacity) readUnread() error {
 	var unread []*backlog
-	svc.LockedFor(engine.TaskOverflow, func() {
-		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.IsSweeping(b) })
+	svc.engine.LockedFor(engine.TaskOverflow, func() {
+		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.engine.IsSweeping(b) })
 	})
 	if len(unread) == 0 {
 		return nil
 	}
 	err := svc.Expire()
-	svc.LockedFor(engine.TaskOverflow, func() {
+	svc.engine.LockedFor(engine.TaskOverflow, func() {
 		for _, b := range unread {
-			b.unread = svc.Stopping()
+			b.unread = svc.engine.Stopping()
 		}
 	})
 	return err
@@ -69,8 +69,8 @@ func (svc *Capacity) readUnread() error {
 // dueForExpiry lists the partitions with lifetimes that are unread or over, in order, so that a simulation writes the
 // same records in every run.
 func (svc *Capacity) dueForExpiry() (due []queend.PartitionID) {
-	svc.LockedFor(engine.TaskOverflow, func() {
-		now, seen := svc.Now(), 0
+	svc.engine.LockedFor(engine.TaskOverflow, func() {
+		now, seen := svc.engine.Now(), 0
 		for _, b := range slices.Collect(maps.Values(svc.backlogs)) {
 			svc.update(b)
 			if !b.queue.HasOptions() || !b.crowded(now) {
@@ -83,7 +83,7 @@ func (svc *Capacity) dueForExpiry() (due []queend.PartitionID) {
 				}
 				seen++
 				if seen%engine.SweepStep == 0 {
-					svc.Unlocked(func() {})
+					svc.engine.Unlocked(func() {})
 				}
 			}
 		}
@@ -112,9 +112,9 @@ func (s *share) needsRead(now int64) bool {
 
 // withShare calls do under the lock, if the partition still has a backlog that is counted.
 func (svc *Capacity) withShare(id queend.PartitionID, do func(*backlog, *share)) {
-	svc.LockedFor(engine.TaskOverflow, func() {
+	svc.engine.LockedFor(engine.TaskOverflow, func() {
 		svc.countChanged()
-		if p := svc.State.Partitions.Get(id); p != nil {
+		if p := svc.state.Partitions.Get(id); p != nil {
 			if b := svc.backlogs[p.Queue]; b != nil && b.shares[id] != nil {
 				do(b, b.shares[id])
 			}
@@ -126,16 +126,16 @@ func (svc *Capacity) withShare(id queend.PartitionID, do func(*backlog, *share))
 func (svc *Capacity) expire(id queend.PartitionID) (err error) {
 	var end queend.Offset
 	svc.withShare(id, func(_ *backlog, s *share) { end = s.partition.End })
-	for more := true; more && !svc.Stopping(); {
+	for more := true; more && !svc.engine.Stopping(); {
 		more, err = svc.readLifetimes(id, end)
 	}
 	err = cmp.Or(err, svc.expireJobs(id))
 	svc.withShare(id, func(b *backlog, s *share) {
 		if err != nil {
-			s.readAfter = svc.Now() + readPause
+			s.readAfter = svc.engine.Now() + readPause
 		}
 		if s.lifetimes != nil {
-			s.lifetimes.forgetExpired(svc.Now())
+			s.lifetimes.forgetExpired(svc.engine.Now())
 			b.set(s.partition, s.Backlog)
 			svc.passExpired(s)
 		}
@@ -147,7 +147,7 @@ func (svc *Capacity) expire(id queend.PartitionID) (err error) {
 func (svc *Capacity) readLifetimes(id queend.PartitionID, end queend.Offset) (more bool, err error) {
 	var view *store.View
 	svc.withShare(id, func(_ *backlog, s *share) {
-		if s.unread() < end && s.needsRead(svc.Now()) {
+		if s.unread() < end && s.needsRead(svc.engine.Now()) {
 			view = svc.store.View(s.partition, s.unread(), readMessages)
 		}
 	})
@@ -156,7 +156,7 @@ func (svc *Capacity) readLifetimes(id queend.PartitionID, end queend.Offset) (mo
 	}
 	defer view.Release()
 	messages, err := view.Read(readBytes)
-	svc.withShare(id, func(_ *backlog, s *share) { s.noteLifetimes(messages, svc.Now()) })
+	svc.withShare(id, func(_ *backlog, s *share) { s.noteLifetimes(messages, svc.engine.Now()) })
 	return len(messages) > 0, err
 }
 
@@ -178,7 +178,7 @@ func (svc *Capacity) passExpired(s *share) {
 	if p.Queue.Options.FileExpired || svc.frozen() {
 		return
 	}
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	for _, g := range groupsOf(p) {
 		pos, exact := delivery.PositionOf(nil, g, p)
 		from := p.Reservations().Next(g.Name, max(pos.Next, pos.Untouched()))
@@ -188,7 +188,7 @@ func (svc *Capacity) passExpired(s *share) {
 			continue
 		}
 		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
-		outcome.For(svc.Engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
+		outcome.For(svc.engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
 		if cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID}); cur.Jobs() == nil {
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
 		} else {
@@ -198,12 +198,12 @@ func (svc *Capacity) passExpired(s *share) {
 		}
 		traffic.NoteChange(p.Queue)
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }
 
 // frozen reports whether cursors must stay where they are.
 func (svc *Capacity) frozen() bool {
-	return svc.State.PopMaintenance || svc.State.Held() || !svc.Plans()
+	return svc.state.PopMaintenance || svc.state.Held() || !svc.engine.Plans()
 }
 
 // groupsOf returns the active groups in a fixed order.

@@ -24,7 +24,7 @@ func (svc *Capacity) Full(q *state.Queue) Reached {
 		return Reached{}
 	}
 	next := Size{1, b.Bytes / b.Messages}
-	if svc.Now()-b.refusedAt < refusalMemory {
+	if svc.engine.Now()-b.refusedAt < refusalMemory {
 		next = b.refused
 	}
 	switch o := &q.Options; {

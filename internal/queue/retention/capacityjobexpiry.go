@@ -64,12 +64,12 @@ func (s *share) takeDue(now int64) (due []offsets) {
 func (svc *Capacity) expireJobs(id queend.PartitionID) (err error) {
 	var due []offsets
 	svc.withShare(id, func(_ *backlog, s *share) {
-		if s.jobsMayExpire(svc.Now()) && !svc.frozen() {
-			due = s.takeDue(svc.Now())
+		if s.jobsMayExpire(svc.engine.Now()) && !svc.frozen() {
+			due = s.takeDue(svc.engine.Now())
 		}
 	})
 	for _, r := range due {
-		for r.from < r.end && err == nil && !svc.Stopping() {
+		for r.from < r.end && err == nil && !svc.engine.Stopping() {
 			r.from, err = svc.expireSome(id, r)
 		}
 	}
@@ -95,11 +95,11 @@ func (svc *Capacity) expireSome(id queend.PartitionID, r offsets) (next queend.O
 			s.expiries = nil // so that everything is read again
 			return
 		}
-		rec := svc.Begin()
+		rec := svc.engine.Begin()
 		for _, g := range groupsOf(s.partition) {
 			svc.finishExpired(rec, s, g, messages)
 		}
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		next = messages[len(messages)-1].Offset + 1
 	})
 	return next, err
@@ -113,20 +113,20 @@ func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, 
 	edit, files := pos.EditJobs(g, p), p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
-		annotation, cancelled := svc.State.CancelOf(p, g, m.Offset)
+		annotation, cancelled := svc.state.CancelOf(p, g, m.Offset)
 		switch job := pos.Cursor.Jobs().At(m.Offset); {
 		case job == nil || m.Offset < p.Start:
 		case state.Expiry(m) > rec.Timestamp || job.Leased(rec.Timestamp):
 			s.expiries.annotation(m.Offset, state.Expiry(m))
 		case cancelled:
-			outcome.For(svc.Engine, rec, g).Add(outcome.CancelledBy(&annotation, p, &job.JobState))
+			outcome.For(svc.engine, rec, g).Add(outcome.CancelledBy(&annotation, p, &job.JobState))
 			edit.Finish(m.Offset, m.Offset+1)
 		case files && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
 		default:
 			if files && !m.Gone {
 				svc.FileExpired(rec, g, p, m, &job.JobState)
 			} else {
-				outcome.For(svc.Engine, rec, g).Add(outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState))
+				outcome.For(svc.engine, rec, g).Add(outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState))
 			}
 			edit.Finish(m.Offset, m.Offset+1)
 			delivery.Of(g).Expired++

@@ -8,9 +8,9 @@ import (
 
 // Restore counts the backlogs, once after recovery.
 func (svc *Capacity) Restore() {
-	for _, q := range svc.State.Queues {
-		for svc.QueueChanged(q); svc.IsSweeping(svc.backlogs[q]); {
-			svc.ContinueSweep(svc.backlogs[q])
+	for _, q := range svc.state.Queues {
+		for svc.QueueChanged(q); svc.engine.IsSweeping(svc.backlogs[q]); {
+			svc.engine.ContinueSweep(svc.backlogs[q])
 		}
 	}
 	svc.markUnread()
@@ -20,8 +20,8 @@ func (svc *Capacity) Restore() {
 func (svc *Capacity) QueueChanging(q *state.Queue) {
 	svc.countChanged()
 	if b := svc.backlogs[q]; b != nil {
-		b.stale = b.stale || svc.IsSweeping(b)
-		svc.StopSweep(b)
+		b.stale = b.stale || svc.engine.IsSweeping(b)
+		svc.engine.StopSweep(b)
 		delete(svc.backlogs, q)
 		svc.detached = b
 	}
@@ -73,7 +73,7 @@ func (svc *Capacity) update(b *backlog) {
 	svc.countChanged()
 	if b.stale {
 		b.stale = false
-		svc.StartSweep(b, b.queue.Walk(), svc.count)
+		svc.engine.StartSweep(b, b.queue.Walk(), svc.count)
 	}
 }
 
@@ -91,7 +91,7 @@ func (svc *Capacity) count(p *state.Partition) {
 	}
 	at := svc.backlogOf(p)
 	if at.First < p.End { // its share points to it
-		p = svc.State.Partitions.Keep(p)
+		p = svc.state.Partitions.Keep(p)
 	}
 	b.set(p, at)
 }

@@ -28,7 +28,7 @@ func (svc *Service) idleTime(p *state.Partition) int64 {
 	return svc.longIdleTime()
 }
 
-func (svc *Service) longIdleTime() int64 { return max(svc.Config.CleanupDays, 1) * state.Day }
+func (svc *Service) longIdleTime() int64 { return max(svc.engine.Config.CleanupDays, 1) * state.Day }
 
 func lastActivity(p *state.Partition) int64 { return max(p.Created, p.LastPush, p.LastUse) }
 
@@ -36,11 +36,11 @@ func lastActivity(p *state.Partition) int64 { return max(p.Created, p.LastPush, 
 func (svc *Service) idleUntil(p *state.Partition) int64 {
 	q := p.Queue
 	managedElsewhere := p == q.DeadLetterPartition || q.Name == state.TimersQueue || q.Name == state.SpoolQueue
-	if svc.Config.CleanupOff || managedElsewhere {
+	if svc.engine.Config.CleanupOff || managedElsewhere {
 		return state.Never
 	}
 	// A cluster's window is endless until its first leader has set it, and a timer must not wait for that.
-	floor := min(svc.TxnWindow(), svc.Config.TxnWindowSeconds*state.Second)
+	floor := min(svc.engine.TxnWindow(), svc.engine.Config.TxnWindowSeconds*state.Second)
 	return max(lastActivity(p)+svc.idleTime(p), p.LastPush+state.AckWindow(&q.Options, floor)) + 1
 }
 
@@ -50,9 +50,9 @@ func (svc *Service) mayRemove(p *state.Partition, now int64) bool {
 	if !p.Empty() || p.DeadLetters > 0 || now < svc.idleUntil(p) {
 		return false
 	}
-	hasIDs := p.LastPush > 0 && now <= p.LastPush+state.AckWindow(&p.Queue.Options, svc.TxnWindow())
+	hasIDs := p.LastPush > 0 && now <= p.LastPush+state.AckWindow(&p.Queue.Options, svc.engine.TxnWindow())
 	// After a step back of the system clock, only the partition keeps createdAt from falling (SQ28).
-	aheadOfClock := svc.State.Clock.CreatedAt(p.UUID, p.LastPush) >= svc.State.Clock.Wall(now)
+	aheadOfClock := svc.state.Clock.CreatedAt(p.UUID, p.LastPush) >= svc.state.Clock.Wall(now)
 	_, leaseEnd := p.LeasedIDs(now - leaseGrace)
 	if hasIDs || aheadOfClock || leaseEnd != state.Never {
 		return false
@@ -62,7 +62,7 @@ func (svc *Service) mayRemove(p *state.Partition, now int64) bool {
 			return false
 		}
 	}
-	return !svc.State.HasStreamState(p) && !svc.State.NeedsOutcomePartition(p)
+	return !svc.state.HasStreamState(p) && !svc.state.NeedsOutcomePartition(p)
 }
 
 // groupNeeds reports whether a group would lose something if an empty partition were replaced by a new one, on which it
@@ -95,7 +95,7 @@ func mayReadByOffset(g *state.Group, p *state.Partition, cur *state.Cursor) bool
 // cleanupDue returns when to try to remove an empty partition. Many things can keep one, and none reports its end, so
 // the attempts go on at growing intervals.
 func (svc *Service) cleanupDue(p *state.Partition) int64 {
-	due, now := svc.idleUntil(p), svc.Now()
+	due, now := svc.idleUntil(p), svc.engine.Now()
 	if due > now || svc.removes(p, now) {
 		return due
 	}
@@ -103,12 +103,12 @@ func (svc *Service) cleanupDue(p *state.Partition) int64 {
 }
 
 func (svc *Service) removes(p *state.Partition, now int64) bool {
-	return svc.Plans() && svc.mayRemove(p, now)
+	return svc.engine.Plans() && svc.mayRemove(p, now)
 }
 
 // removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
 func (svc *Service) removeOrWatch(parts []*state.Partition) {
-	rec := svc.Begin()
+	rec := svc.engine.Begin()
 	noted, ends := map[*state.Group]bool{}, map[*state.Queue]queend.Offset{}
 	for _, p := range parts {
 		p.RetentionDue, p.RetentionAt = false, 0
@@ -122,23 +122,23 @@ func (svc *Service) removeOrWatch(parts []*state.Partition) {
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(ends), state.CompareQueues) {
 		if !q.IsInternal() {
-			svc.State.RaiseFirstOffset(rec, q, ends[q])
+			svc.state.RaiseFirstOffset(rec, q, ends[q])
 		}
 	}
-	svc.Commit(rec)
+	svc.engine.Commit(rec)
 }
 
 // noteConsumers records which groups have had a delivery from a partition that rec removes, so that they are not taken
 // for unused (S7). noted has the groups that rec has already dealt with.
 func (svc *Service) noteConsumers(rec *state.Record, p *state.Partition, noted map[*state.Group]bool) {
 	for cur := range p.Cursors.All() {
-		g := svc.State.Groups[cur.Group]
+		g := svc.state.Groups[cur.Group]
 		if g == nil || cur.LastDelivery == 0 || noted[g] {
 			continue
 		}
 		noted[g] = true
-		if !svc.State.ConsumedEarlier(g) {
-			svc.State.SetHiddenRow(rec, g.ConsumedRow(), "true")
+		if !svc.state.ConsumedEarlier(g) {
+			svc.state.SetHiddenRow(rec, g.ConsumedRow(), "true")
 		}
 	}
 }

@@ -20,9 +20,9 @@ func (svc *Service) watchDeadLetters(q *state.Queue) {
 
 // expireDeadLetters removes the dead letters that are older than deadLetterRetentionSeconds.
 func (svc *Service) expireDeadLetters() {
-	for more := svc.Plans(); more; {
-		svc.LockedFor(engine.TaskRetention, func() {
-			rec, left := svc.Begin(), expireStep
+	for more := svc.engine.Plans(); more; {
+		svc.engine.LockedFor(engine.TaskRetention, func() {
+			rec, left := svc.engine.Begin(), expireStep
 			for _, q := range slices.SortedFunc(maps.Keys(svc.expiring), state.CompareQueues) {
 				limit := q.Options.DeadLetterRetentionSeconds * state.Second
 				if limit == 0 || q.DeadLetters.Len() == 0 {
@@ -38,7 +38,7 @@ func (svc *Service) expireDeadLetters() {
 					left--
 				}
 			}
-			svc.Commit(rec)
+			svc.engine.Commit(rec)
 			more = left == 0
 		})
 	}

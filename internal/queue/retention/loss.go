@@ -54,7 +54,8 @@ type accountKey struct {
 
 // LossCounter keeps the losses of all queues. The state lock guards it.
 type LossCounter struct {
-	*engine.Engine
+	engine   *engine.Engine
+	state    *state.State
 	accounts map[queend.QueueID]map[accountKey]*account
 	unlogged []*account // the accounts that need a log line
 	leased   map[cursorKey]leasedRemoval
@@ -64,7 +65,7 @@ type LossCounter struct {
 // NewLossCounter returns a LossCounter.
 func NewLossCounter(e *engine.Engine) *LossCounter {
 	return &LossCounter{
-		Engine: e, accounts: map[queend.QueueID]map[accountKey]*account{}, leased: map[cursorKey]leasedRemoval{},
+		engine: e, state: e.State, accounts: map[queend.QueueID]map[accountKey]*account{}, leased: map[cursorKey]leasedRemoval{},
 		running: map[cursorKey]leasedRemoval{},
 	}
 }
@@ -139,9 +140,9 @@ func (c *LossCounter) GroupRemoving(g *state.Group) {
 
 // forgetDeleted drops the accounts of deleted queues, once more queues have accounts than exist.
 func (c *LossCounter) forgetDeleted() {
-	if len(c.accounts) > len(c.State.Queues) {
+	if len(c.accounts) > len(c.state.Queues) {
 		maps.DeleteFunc(c.accounts, func(id queend.QueueID, _ map[accountKey]*account) bool {
-			return c.State.Queues[id] == nil
+			return c.state.Queues[id] == nil
 		})
 	}
 }
@@ -159,9 +160,9 @@ func (c *LossCounter) Of(q *state.Queue) (losses []Loss) {
 
 // All returns the losses of the queues of all tenants, in no particular order.
 func (c *LossCounter) All() (losses []Loss) {
-	c.Locked(func() {
+	c.engine.Locked(func() {
 		for id, accounts := range c.accounts {
-			if c.State.Queues[id] == nil {
+			if c.state.Queues[id] == nil {
 				continue
 			}
 			for _, a := range accounts {

@@ -44,7 +44,7 @@ func (c *LossCounter) SpansReplaced(
 func (c *LossCounter) settleExpiredJobs(now int64) {
 	for key, r := range c.running {
 		var left int64
-		if p, g := c.State.Partitions.Get(key.partition), c.State.Groups[key.group]; p != nil && g != nil {
+		if p, g := c.state.Partitions.Get(key.partition), c.state.Groups[key.group]; p != nil && g != nil {
 			left = min(countRunning(p.Cursors.Find(g.ID), 0, r.end, now), r.messages)
 			c.add(p.Queue, g.Name, r.reason, r.messages-left, now)
 		}

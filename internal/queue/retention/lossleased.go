@@ -46,7 +46,7 @@ func (c *LossCounter) CursorChanged(p *state.Partition, g *state.Group, old, cur
 // settleExpired settles the removals whose lease has expired, for which there is no event.
 func (c *LossCounter) settleExpired(now int64) {
 	for key := range c.leased {
-		p, g := c.State.Partitions.Get(key.partition), c.State.Groups[key.group]
+		p, g := c.state.Partitions.Get(key.partition), c.state.Groups[key.group]
 		if p == nil || g == nil {
 			delete(c.leased, key)
 			continue
@@ -63,5 +63,5 @@ func (c *LossCounter) settle(p *state.Partition, g *state.Group, cur *state.Curs
 	r := c.leased[key]
 	delete(c.leased, key)
 	pending := int64(r.end-cur.Committed-1) - cur.Marks().CountDone(0, r.end)
-	c.add(p.Queue, g.Name, r.reason, min(r.messages, pending), c.Now())
+	c.add(p.Queue, g.Name, r.reason, min(r.messages, pending), c.engine.Now())
 }

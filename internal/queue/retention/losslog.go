@@ -15,8 +15,8 @@ const lineInterval = state.Minute
 // one, it keeps to lineInterval.
 func (c *LossCounter) Log(final bool) {
 	var lines []account
-	c.LockedFor(engine.TaskLosses, func() {
-		now := c.Now()
+	c.engine.LockedFor(engine.TaskLosses, func() {
+		now := c.engine.Now()
 		c.settleExpired(now)
 		c.settleExpiredJobs(now)
 		c.forgetDeleted()
@@ -34,6 +34,6 @@ func (c *LossCounter) Log(final bool) {
 		if a.Tenant != state.DefaultTenant {
 			fields = append(fields, "tenant", a.Tenant.String())
 		}
-		c.Config.Log.Warn("messages were removed before they were consumed", fields...)
+		c.engine.Config.Log.Warn("messages were removed before they were consumed", fields...)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // retainStep examines some partitions, and logs their changes.
 func (svc *Service) retainStep(step []queend.PartitionID) error {
 	err := svc.tryStep(step, true)
-	for err == nil && svc.unfinished && !svc.Stopping() {
+	for err == nil && svc.unfinished && !svc.engine.Stopping() {
 		err = svc.tryStep(step, true)
 	}
 	if half := len(step) / 2; err != nil && half > 0 { // an unreadable partition must not hold up the others
@@ -21,7 +21,7 @@ func (svc *Service) retainStep(step []queend.PartitionID) error {
 	}
 	// An unreadable file must still expire, even if it is needed to count exactly what a group loses.
 	if err != nil && svc.tryStep(step, false) != nil {
-		svc.LockedFor(engine.TaskRetention, func() { svc.Due = append(svc.Due, step...) })
+		svc.engine.LockedFor(engine.TaskRetention, func() { svc.Due = append(svc.Due, step...) })
 	}
 	return err
 }
@@ -32,17 +32,17 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
 	svc.unfinished = false
 	return svc.lookup.Plan(func(lookup *store.IDLookup) bool {
-		r := removal{lookup: lookup, exactLosses: exactLosses, rec: svc.Begin()}
+		r := removal{lookup: lookup, exactLosses: exactLosses, rec: svc.engine.Begin()}
 		r.local = r.rec
-		if svc.Replica != nil {
-			r.local = svc.BeginLocal()
+		if svc.engine.Replica != nil {
+			r.local = svc.engine.BeginLocal()
 		}
-		if svc.Plans() {
+		if svc.engine.Plans() {
 			now = cmp.Or(now, r.rec.Timestamp)
 		} else {
-			now = cmp.Or(now, svc.LoggedNow())
+			now = cmp.Or(now, svc.engine.LoggedNow())
 		}
-		all := svc.State.Partitions.GetAll(step)
+		all := svc.state.Partitions.GetAll(step)
 		state.Prefetch(all)
 		planned := all[:0]
 		step = nil
@@ -78,13 +78,13 @@ func ageLimit(o *state.Options) LossReason {
 // replicated log (CL11).
 func (svc *Service) commit(rec, local *state.Record) {
 	if local == rec || local.Empty() {
-		svc.Commit(rec)
+		svc.engine.Commit(rec)
 		return
 	}
-	if svc.Plans() {
-		svc.CommitWithTime(rec)
+	if svc.engine.Plans() {
+		svc.engine.CommitWithTime(rec)
 	}
-	svc.CommitLocal(local)
+	svc.engine.CommitLocal(local)
 }
 
 // planRetention adds the events that remove a partition's expired messages and ids. It returns false, and adds none, if
@@ -94,7 +94,7 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 	if !ready {
 		return false
 	}
-	if !svc.Plans() {
+	if !svc.engine.Plans() {
 		start = p.Start
 	}
 	if reach := p.RemovalStep(start); reach < start {

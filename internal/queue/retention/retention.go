@@ -22,7 +22,8 @@ import (
 
 // Service holds the work of the next round. Apart from running, the state lock guards it.
 type Service struct {
-	*engine.Engine
+	engine *engine.Engine
+	state  *state.State
 	store  *store.Store
 	losses *LossCounter
 
@@ -42,7 +43,7 @@ type Service struct {
 // New returns a Service.
 func New(e *engine.Engine, st *store.Store, losses *LossCounter) *Service {
 	return &Service{
-		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.TaskRetention),
+		engine: e, state: e.State, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.TaskRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
 		timers: pageTimers{byPage: map[queend.PartitionID]*pageTimer{}},
 	}
@@ -72,7 +73,7 @@ func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = tr
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
 func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.watchDeadLetters(q)
-	svc.StartSweep(q, q.Walk(), svc.review)
+	svc.engine.StartSweep(q, q.Walk(), svc.review)
 }
 
 // review is Watch for a partition that may have ceased to be held back without being listed.
@@ -89,7 +90,7 @@ func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
 	const step = pageStep * state.PageSize
 	for more := true; more; {
 		var some []queend.PartitionID
-		svc.LockedFor(engine.TaskRetention, func() { some = svc.timers.take(svc.Now(), step) })
+		svc.engine.LockedFor(engine.TaskRetention, func() { some = svc.timers.take(svc.engine.Now(), step) })
 		pages = append(pages, some...)
 		more = len(some) == step
 	}
@@ -99,11 +100,11 @@ func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
 
 // dueIn returns the partitions of some pages that are due, and sets the timers again for the others.
 func (svc *Service) dueIn(pages []queend.PartitionID) (due []queend.PartitionID) {
-	svc.LockedFor(engine.TaskRetention, func() {
-		now := svc.Now()
+	svc.engine.LockedFor(engine.TaskRetention, func() {
+		now := svc.engine.Now()
 		for _, page := range pages {
 			next := state.Never
-			for p := range svc.State.Partitions.Views(state.InPage(page, math.MaxUint64)) {
+			for p := range svc.state.Partitions.Views(state.InPage(page, math.MaxUint64)) {
 				if p.RetentionAt == 0 {
 					p.RetentionAt = svc.dueAt(p)
 				}
@@ -182,7 +183,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 	}
 	if start := p.LocalStart(); start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < start { // test start first, because the runs are rarely in the CPU cache
 		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
-		if kept, until := p.LeasedIDs(svc.Now()); p.Runs()[0].Last >= kept {
+		if kept, until := p.LeasedIDs(svc.engine.Now()); p.Runs()[0].Last >= kept {
 			gone = max(gone, until)
 		}
 		due = min(due, gone)
@@ -195,10 +196,10 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	svc.Tick(engine.TaskRetention)
+	svc.engine.Tick(engine.TaskRetention)
 	held, began := false, int64(0)
-	svc.LockedFor(engine.TaskRetention, func() { held, began = svc.State.Held(), svc.Now() })
-	defer svc.LockedFor(engine.TaskRetention, func() { svc.store.NoteRetention(began) })
+	svc.engine.LockedFor(engine.TaskRetention, func() { held, began = svc.state.Held(), svc.engine.Now() })
+	defer svc.engine.LockedFor(engine.TaskRetention, func() { svc.store.NoteRetention(began) })
 	if held {
 		return
 	}
@@ -206,10 +207,10 @@ func (svc *Service) Run() {
 	svc.expireDeadLetters()
 	var due []queend.PartitionID
 	var queues []*state.Queue
-	svc.LockedFor(engine.TaskRetention, func() {
+	svc.engine.LockedFor(engine.TaskRetention, func() {
 		queues = slices.Collect(maps.Keys(svc.groups))
 		clear(svc.groups)
-		if pending, _ := svc.State.SpoolPartitions(); pending != nil {
+		if pending, _ := svc.state.SpoolPartitions(); pending != nil {
 			svc.Watch(pending) // the drain moves its start, which sets no timer for the ids
 		}
 	})
@@ -217,7 +218,7 @@ func (svc *Service) Run() {
 	for _, q := range queues {
 		svc.listBlocked(q)
 	}
-	svc.LockedFor(engine.TaskRetention, func() {
+	svc.engine.LockedFor(engine.TaskRetention, func() {
 		for _, q := range slices.SortedFunc(maps.Keys(svc.deadLetters), state.CompareQueues) {
 			if q.DeadLetterPartition != nil {
 				svc.listDue(q.DeadLetterPartition)
@@ -229,7 +230,7 @@ func (svc *Service) Run() {
 	slices.Sort(due)
 
 	var failed error
-	late := svc.store.After(svc.Config.RetentionMS * state.Millisecond / 2)
+	late := svc.store.After(svc.engine.Config.RetentionMS * state.Millisecond / 2)
 	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, late)
 	retain := func(ids []queend.PartitionID) {
 		for step := range slices.Chunk(ids, retainStep) {
@@ -242,11 +243,11 @@ func (svc *Service) Run() {
 	pages := svc.takeDuePages()
 	retain(slices.Compact(due))
 	for some := range slices.Chunk(pages, pageStep) {
-		if !svc.Stopping() {
+		if !svc.engine.Stopping() {
 			retain(svc.dueIn(some))
 		}
 	}
-	svc.Report(engine.TaskRetention, failed)
+	svc.engine.Report(engine.TaskRetention, failed)
 }
 
 // watchAll sets the timers of all partitions in the first round, so that the start need not wait for that.
@@ -256,16 +257,16 @@ func (svc *Service) watchAll() {
 	}
 	svc.watchesAll = true
 	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, nil)
-	svc.LockedFor(engine.TaskRetention, func() {
+	svc.engine.LockedFor(engine.TaskRetention, func() {
 		seen := 0
-		for p := range svc.State.Partitions.AllViews() {
+		for p := range svc.state.Partitions.AllViews() {
 			svc.review(p)
 			seen++
 			if seen%(pageStep*state.PageSize) != 0 {
 				continue
 			}
-			svc.Unlocked(func() { pacer.Rest(0) })
-			if svc.Stopping() {
+			svc.engine.Unlocked(func() { pacer.Rest(0) })
+			if svc.engine.Stopping() {
 				return
 			}
 		}
@@ -275,9 +276,9 @@ func (svc *Service) watchAll() {
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
 	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, nil)
-	for walk, more := q.Walk(), true; more && !svc.Stopping(); {
-		svc.LockedFor(engine.TaskRetention, func() {
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
+	for walk, more := q.Walk(), true; more && !svc.engine.Stopping(); {
+		svc.engine.LockedFor(engine.TaskRetention, func() {
+			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
 				if p.RetentionBlocked {
 					svc.listDue(p)
 				}

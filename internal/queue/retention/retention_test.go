@@ -31,7 +31,7 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 	assert.NilError(t, st.Recover(func() error { return nil }))
 	e.StartWheel()
 	t.Cleanup(func() {
-		assert.Check(t, st.CloseLog())
+		assert.Check(t, e.CloseLog())
 		st.Close()
 	})
 	e.Locked(func() {
@@ -52,7 +52,7 @@ func TestARoundRestsOnlyAfterAFullStep(t *testing.T) {
 			for i := range queend.PartitionID(n) {
 				svc.Due = append(svc.Due, p.ID+i)
 			}
-			svc.Budget.NoteWait(engine.LongWait)
+			svc.engine.Budget.NoteWait(engine.LongWait)
 			began := time.Now() // in the bubble, it advances only during a sleep
 			svc.Run()
 			assert.Check(t, time.Since(began) > 0 == (n == retainStep), "%d partitions", n)
