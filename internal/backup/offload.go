@@ -55,8 +55,8 @@ func (svc *Offloader) RunIfDue() (err error) {
 	defer svc.running.Unlock()
 	if svc.engine.Bucket != nil && svc.engine.Plans() {
 		now := svc.engine.Config.Now()
-		err = svc.engine.Attempt(engine.TaskObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
-		err = cmp.Or(err, svc.engine.Attempt(engine.TaskOffload, func() error {
+		err = svc.engine.Tasks.Attempt(engine.TaskObjectCleanup, func() error { return svc.cleanUpIfDue(now) })
+		err = cmp.Or(err, svc.engine.Tasks.Attempt(engine.TaskOffload, func() error {
 			return svc.awaitVoters(now, svc.move(now))
 		}))
 	}

@@ -62,12 +62,12 @@ func (svc *Offloader) cleanUp(horizon int64) (done bool, err error) {
 		}
 		return true
 	})
-	_, unpublished := svc.shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskOffload), true)
+	_, unpublished := svc.shipper.Publish(engine.WithTask(svc.engine.Tasks.Context, engine.TaskOffload), true)
 	l, err := svc.lineage()
 	if err != nil || unpublished != nil && !l.Forked {
 		return false, cmp.Or(err, unpublished)
 	}
-	shared, err := l.Mark(svc.engine.Background, svc.engine.Bucket)
+	shared, err := l.Mark(svc.engine.Tasks.Context, svc.engine.Bucket)
 	if err != nil || unpublished != nil { // after a fork, the mark is all that it writes
 		return true, err
 	}
@@ -96,7 +96,7 @@ func (svc *Offloader) deleteRetired(l *Lineage, shared Sharing, horizon int64) (
 		if !l.Includes(o.Timeline) { // it came with a backup file, and only a copy from an unfinished upload is this broker's
 			o.Timeline = l.Timeline
 		}
-		if err := svc.engine.Bucket.Delete(svc.engine.Background, store.ObjectKey(&o)); err != nil {
+		if err := svc.engine.Bucket.Delete(svc.engine.Tasks.Context, store.ObjectKey(&o)); err != nil {
 			return false, err
 		}
 		svc.engine.LockedFor(engine.TaskOffload, func() {

@@ -49,11 +49,11 @@ func (svc *Offloader) rewriteIfErased(number queend.FileID, erased store.Redacto
 	if o.Runs == 0 {
 		return nil
 	}
-	dirty, err := svc.store.ObjectHoldsErased(number, erased)
+	dirty, err := svc.store.Merger.ObjectHoldsErased(number, erased)
 	if dirty && err == nil {
 		err = svc.rewrite(&o)
 	}
-	if err != nil && svc.store.IsLost(number) {
+	if err != nil && svc.store.Objects.IsLost(number) {
 		return fmt.Errorf("%w; put it back, or purge its messages: %s", err, svc.describeRuns(&o))
 	}
 	return err
@@ -96,7 +96,7 @@ func (svc *Offloader) rewriteFile(old *state.Object, data []byte) error {
 		return errNoBucket
 	}
 	o := svc.beginObject(old.Timeline, old.Queue)
-	w := svc.store.NewObjectWriter(o.Number, old.LiveBytes)
+	w := svc.store.Objects.NewWriter(o.Number, old.LiveBytes)
 	if err := w.AddRetained(&old.ObjectInfo, data); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (svc *Offloader) rewriteFile(old *state.Object, data []byte) error {
 	if err != nil || len(runs) == 0 {
 		return err
 	}
-	if err := svc.store.WriteObjectFile(o.Number, data); err != nil {
+	if err := svc.store.Objects.WriteFile(o.Number, data); err != nil {
 		return err
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })

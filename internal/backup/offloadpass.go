@@ -28,7 +28,7 @@ func (svc *Offloader) offloads(q *state.Queue) bool {
 // passAll does the passes that are due.
 func (svc *Offloader) passAll(now int64) (failed error) {
 	longest := longestInterval
-	if svc.engine.DiskIsTight() {
+	if svc.engine.Disk.IsTight() {
 		longest = tightInterval
 	}
 	var due []*state.Queue
@@ -73,14 +73,14 @@ func (svc *Offloader) passAll(now int64) (failed error) {
 // choices returns what to offload from each of a number of queues, in the order of preference (OS18).
 func (svc *Offloader) choices(queues int64) []choice {
 	usual := choice{minBytes: minBytes, objects: objectsPerStep}
-	if !svc.engine.DiskIsTight() {
+	if !svc.engine.Disk.IsTight() {
 		return []choice{usual}
 	}
 	// A short run takes as much memory as a long one. Partitions are therefore only as small as the disk demands, and
 	// stay if all of them together would not help it.
-	reserve := svc.engine.DiskReserve()
+	reserve := svc.engine.Disk.Reserve()
 	small := choice{minBytes: minBytes / 16, minTotal: reserve / 64 / queues, objects: objectsPerStep}
-	switch room := svc.engine.DiskRoom(); {
+	switch room := svc.engine.Disk.Room(); {
 	case room < reserve/2, svc.engine.Replica != nil && svc.engine.Replica.PeerDiskFull.Load():
 		small.minBytes = 1
 	case room < reserve:

@@ -25,7 +25,7 @@ func (svc *Offloader) rewriteIfDue(now int64) error {
 		if _, err := svc.mayUpload(); err != nil || rewritten == objectsPerStep {
 			return err
 		}
-		if !svc.store.Files.InBucket(o.Number) || svc.store.IsLost(o.Number) {
+		if !svc.store.Files.InBucket(o.Number) || svc.store.Objects.IsLost(o.Number) {
 			continue
 		}
 		if err := svc.rewrite(o); err != nil && !store.IsDamage(err) {
@@ -41,9 +41,9 @@ func (svc *Offloader) rewriteIfDue(now int64) error {
 func (svc *Offloader) rewrite(o *state.Object) (err error) {
 	var data []byte
 	if svc.store.Files.InBucket(o.Number) {
-		data, err = svc.store.ReadObject(engine.WithTask(svc.engine.Background, engine.TaskOffload), &o.ObjectInfo)
+		data, err = svc.store.Objects.Read(engine.WithTask(svc.engine.Tasks.Context, engine.TaskOffload), &o.ObjectInfo)
 	} else {
-		data, err = svc.store.ReadObjectFile(&o.ObjectInfo)
+		data, err = svc.store.Objects.ReadFile(&o.ObjectInfo)
 	}
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ type OffloadStatus struct {
 
 // Status waits for neither the log nor the bucket.
 func (svc *Offloader) Status() OffloadStatus {
-	s := OffloadStatus{ObjectReads: svc.store.ObjectReads(), Files: len(svc.store.Files.ObjectFiles())}
+	s := OffloadStatus{ObjectReads: svc.store.Objects.Reads(), Files: len(svc.store.Files.ObjectFiles())}
 	s.Error = svc.engine.Tasks.FirstFailure(engine.TaskObjectRead, engine.TaskOffload, engine.TaskObjectCleanup).Error
 	svc.mu.Lock()
 	s.EligibleBytes, s.Kept = svc.eligible, svc.kept
@@ -68,19 +68,19 @@ func (svc *Offloader) CheckIfDue() error {
 		return nil
 	}
 	svc.checkedAt = now
-	ctx, cancel := context.WithTimeout(svc.engine.Background, time.Duration(checkInterval)*time.Microsecond)
+	ctx, cancel := context.WithTimeout(svc.engine.Tasks.Context, time.Duration(checkInterval)*time.Microsecond)
 	defer cancel()
 	err := svc.shipper.CheckBucket(engine.WithTask(ctx, engine.TaskObjectRead))
 	known := !errors.Is(err, ErrNotBegun)
 	if !known {
 		err = nil
 	}
-	if svc.engine.Background.Err() == nil {
+	if svc.engine.Tasks.Context.Err() == nil {
 		svc.noteCheck(known, err)
 		if !svc.inUse() {
 			err = nil
 		}
-		svc.store.NoteBucket(err)
+		svc.store.Objects.NoteBucket(err)
 	}
 	return err
 }
@@ -89,7 +89,7 @@ func (svc *Offloader) CheckIfDue() error {
 func (svc *Offloader) inUse() (used bool) {
 	svc.engine.LockedFor(engine.TaskObjectRead, func() {
 		if svc.engine.Bucket == nil { // the objects of a backup file are read without one
-			used = svc.store.AnyInBucket() != nil
+			used = svc.store.Objects.AnyInBucket() != nil
 			return
 		}
 		if used = svc.state.Objects.Runs > 0; used {

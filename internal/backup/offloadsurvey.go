@@ -59,8 +59,8 @@ func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err er
 	var c criteria
 	lookup := svc.store.NewLocalLookup().For(engine.TaskOffload)
 	svc.engine.LockedFor(engine.TaskOffload, func() { c = svc.criteriaFor(q, chosen) })
-	pacer := svc.store.NewPacer(engine.TaskOffload, store.Share, svc.engine.DiskIsTight)
-	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.engine.Background.Err() == nil; {
+	pacer := svc.store.NewPacer(engine.TaskOffload, store.Share, svc.engine.Disk.IsTight)
+	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.engine.Tasks.Context.Err() == nil; {
 		var possible []queend.PartitionID
 		svc.engine.LockedFor(engine.TaskOffload, func() {
 			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
@@ -90,7 +90,7 @@ func (svc *Offloader) survey(q *state.Queue, chosen choice) (due []share, err er
 		}
 	}
 	slices.SortStableFunc(due, func(a, b share) int { return cmp.Compare(a.earliest, b.earliest) })
-	return due, svc.engine.Background.Err()
+	return due, svc.engine.Tasks.Context.Err()
 }
 
 // bound returns the most that the share of a partition can be, as far as memory tells.
@@ -116,7 +116,7 @@ func (svc *Offloader) examine(lookup *store.IDLookup, p *state.Partition, c crit
 		return s, false, true
 	}
 	young, ready := lookup.FirstAt(p, c.cutoff)
-	if s.end = svc.store.SoundEnd(p, s.from, min(s.end, young)); !ready || s.from >= s.end {
+	if s.end = svc.store.Objects.SoundEnd(p, s.from, min(s.end, young)); !ready || s.from >= s.end {
 		return s, false, ready
 	}
 	if s.bytes = p.LocalBytes(s.from, s.end); s.bytes >= c.minBytes {

@@ -58,7 +58,7 @@ func (svc *Offloader) makeObject(queue queend.QueueID, size int64, fill func(*st
 		return err
 	}
 	o := svc.beginObject(id, queue)
-	w := svc.store.NewObjectWriter(o.Number, size)
+	w := svc.store.Objects.NewWriter(o.Number, size)
 	if err := fill(w); err != nil {
 		return err
 	}
@@ -96,16 +96,17 @@ func (svc *Offloader) commitRuns(o *state.ObjectInfo, runs []state.PartitionRun)
 // upload puts an object, and reads it back from a position on. It first ships the log, so that the timeline gets only
 // objects that its own history names.
 func (svc *Offloader) upload(o *state.ObjectInfo, data []byte, from int64) error {
-	if id, err := svc.shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskOffload), false); err != nil {
+	if id, err := svc.shipper.Publish(engine.WithTask(svc.engine.Tasks.Context, engine.TaskOffload),
+		false); err != nil {
 		return err
 	} else if id != o.Timeline {
 		return errNewTimeline
 	}
 	key := store.ObjectKey(o)
-	if err := svc.engine.Bucket.Put(svc.engine.Background, key, data); err != nil {
+	if err := svc.engine.Bucket.Put(svc.engine.Tasks.Context, key, data); err != nil {
 		return err
 	}
-	end, err := svc.engine.Bucket.GetRange(svc.engine.Background, key, from, int64(len(data))-from+1)
+	end, err := svc.engine.Bucket.GetRange(svc.engine.Tasks.Context, key, from, int64(len(data))-from+1)
 	if err == nil && !bytes.Equal(end, data[from:]) {
 		err = fmt.Errorf("%s is not read back as it was uploaded", key)
 	}
@@ -132,7 +133,7 @@ func (svc *Offloader) uploadFiles() (failed error) {
 		if o.Runs == 0 || o.Timeline == id {
 			continue
 		}
-		data, err := svc.store.ReadObjectFile(&o.ObjectInfo)
+		data, err := svc.store.Objects.ReadFile(&o.ObjectInfo)
 		if err != nil {
 			failed = err // the others may be sound
 			continue
@@ -161,7 +162,7 @@ func (svc *Offloader) retireFiles() error {
 	lineage := sync.OnceValues(func() (Lineage, error) { return ReadLineage(svc.state) })
 	if err == nil {
 		var unread error
-		err = svc.store.RetireObjectFiles(func(o *state.Object) bool {
+		err = svc.store.Objects.RetireFiles(func(o *state.Object) bool {
 			var l Lineage
 			l, unread = lineage()
 			return unread == nil && l.Owner == owner && o.Timeline == l.Timeline
@@ -169,7 +170,7 @@ func (svc *Offloader) retireFiles() error {
 		err = errors.Join(err, unread)
 	}
 	if err != nil {
-		svc.engine.Report(engine.TaskDelete, err)
+		svc.engine.Tasks.Report(engine.TaskDelete, err)
 	}
 	return err
 }

@@ -74,7 +74,7 @@ func (svc *Shipper) Lead() {
 		}
 	})
 	if err := svc.checkSetting(); err != nil { // the backup has begun since this member has started
-		svc.engine.Report(engine.TaskBackupLog, err)
+		svc.engine.Tasks.Report(engine.TaskBackupLog, err)
 	} else if begun && svc.lacksSetting() {
 		svc.engine.Config.Log.Warn("backup: this copy of another broker's data uploads nothing without QUEEN_OBJECT_URL")
 	}

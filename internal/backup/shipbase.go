@@ -51,8 +51,8 @@ func (svc *Shipper) BaseIfDue() error {
 	if p.lastKey == 0 || svc.engine.Tasks.Failing(engine.TaskBackupLog) {
 		return nil
 	}
-	return svc.engine.Attempt(engine.TaskBackupBase, func() error {
-		err := svc.maintainBases(engine.WithTask(svc.engine.Background, engine.TaskBackupBase), p)
+	return svc.engine.Tasks.Attempt(engine.TaskBackupBase, func() error {
+		err := svc.maintainBases(engine.WithTask(svc.engine.Tasks.Context, engine.TaskBackupBase), p)
 		if errors.Is(err, errForked) { // the log's job reports that
 			err = nil
 		}

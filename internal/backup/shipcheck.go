@@ -81,7 +81,7 @@ func (svc *Shipper) noteFindings(found findings) {
 		p.unmendable = cmp.Or(found.objects, found.rivals)
 	})
 	if !isReported {
-		svc.engine.Report(engine.TaskBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
+		svc.engine.Tasks.Report(engine.TaskBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
 	}
 }
 
@@ -114,7 +114,7 @@ func (c *checker) mendOwner() error {
 
 // reportLoss reports something that is mended without a base. The report lasts until the end of the next check.
 func (svc *Shipper) reportLoss(what string) {
-	svc.engine.Report(engine.TaskBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
+	svc.engine.Tasks.Report(engine.TaskBackupCheck, fmt.Errorf("the bucket has lost %s; %s", what, noLifecycleRule))
 }
 
 const noLifecycleRule = "no lifecycle rule may expire or archive its objects"
@@ -226,7 +226,7 @@ func (c *checker) endsOf(logs []timeline.LogEntry) ([]queend.LSN, error) {
 }
 
 func (c *checker) checkObjects() (finding, err error) {
-	needed, absent, err := c.store.FindLostObjects(c.ctx)
+	needed, absent, err := c.store.Objects.FindLost(c.ctx)
 	c.listed += needed
 	if err != nil || absent == 0 {
 		return nil, err

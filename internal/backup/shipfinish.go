@@ -95,7 +95,7 @@ func (svc *Shipper) checkAtStop(ctx context.Context) {
 	if err != nil && ctx.Err() != nil {
 		svc.engine.Config.Log.Info("backup: the stop has had no time to check the whole bucket" + advice)
 	} else if err != nil {
-		svc.engine.LogFailure(slog.LevelWarn, "backup: the stop could not check the bucket"+advice, err)
+		svc.engine.Tasks.LogFailure(slog.LevelWarn, "backup: the stop could not check the bucket"+advice, err)
 	}
 }
 

@@ -140,7 +140,7 @@ func (svc *Shipper) CheckBucket(ctx context.Context) (err error) {
 	svc.engine.LockedFor(engine.TaskOf(ctx), func() {
 		r, err = svc.readRow()
 		t.ID = r.Timeline
-		if o := svc.store.AnyInBucket(); o != nil {
+		if o := svc.store.Objects.AnyInBucket(); o != nil {
 			t.ID, offloaded = o.Timeline, true
 		}
 	})
@@ -197,7 +197,7 @@ func (svc *Shipper) CheckStart() error {
 	if svc.engine.Replica != nil && svc.enabled() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(svc.engine.Background, startWait)
+	ctx, cancel := context.WithTimeout(svc.engine.Tasks.Context, startWait)
 	defer cancel()
 	if err := svc.checkOffloaded(ctx); errors.Is(err, ErrWrongBucket) {
 		return err
@@ -226,7 +226,7 @@ func (svc *Shipper) checkSetting() (err error) {
 // checkOffloaded is CheckBucket if the broker has objects in a bucket.
 func (svc *Shipper) checkOffloaded(ctx context.Context) error {
 	offloaded := false
-	svc.engine.LockedFor(engine.TaskOf(ctx), func() { offloaded = svc.store.AnyInBucket() != nil })
+	svc.engine.LockedFor(engine.TaskOf(ctx), func() { offloaded = svc.store.Objects.AnyInBucket() != nil })
 	if !offloaded {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (svc *Shipper) ShipIfDue() error {
 	if !svc.enabled() {
 		return nil
 	}
-	ctx := engine.WithTask(svc.engine.Background, engine.TaskBackupLog)
+	ctx := engine.WithTask(svc.engine.Tasks.Context, engine.TaskBackupLog)
 	return svc.withLogJob(ctx, func() error {
 		j, now := &svc.log, svc.engine.Config.Now()
 		switch {
@@ -47,7 +47,7 @@ func (svc *Shipper) ShipIfDue() error {
 		case j.forked: // it has been reported, and only an operator can end it
 			return errForked
 		case !svc.engine.Plans():
-			return svc.engine.Attempt(engine.TaskBackupLog, func() error { return svc.probe(ctx) })
+			return svc.engine.Tasks.Attempt(engine.TaskBackupLog, func() error { return svc.probe(ctx) })
 		case svc.engine.Tasks.Failing(engine.TaskBackupLog) || j.position.ID.IsZero() || j.began == 0:
 		case svc.caughtUp():
 			return nil
@@ -55,7 +55,7 @@ func (svc *Shipper) ShipIfDue() error {
 		case now-j.began < svc.engine.Config.Objects.BackupSeconds*state.Second && svc.engine.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
 			return nil
 		}
-		return svc.engine.Attempt(engine.TaskBackupLog, func() error {
+		return svc.engine.Tasks.Attempt(engine.TaskBackupLog, func() error {
 			err := svc.ship(ctx, false)
 			j.forked = errors.Is(err, errForked)
 			return err

@@ -87,7 +87,9 @@ func (svc *Shipper) beginTimeline(
 			return nil
 		}
 		id = svc.engine.MintID(rec.Timestamp)
-		t := NewTimeline{ID: id, Owner: owner, Since: lsn, Origin: r.Left, Adopts: svc.store.AnyInBucket() != nil}
+		t := NewTimeline{
+			ID: id, Owner: owner, Since: lsn, Origin: r.Left, Adopts: svc.store.Objects.AnyInBucket() != nil,
+		}
 		switch {
 		case r.Timeline.IsZero() && svc.beganEmpty: // with all of its records, it can be restored before it has a base
 			t.Since = 1
@@ -128,8 +130,8 @@ func (svc *Shipper) NewTimeline(ctx context.Context) (Status, error) {
 		begun, err = svc.takeOver(ctx, owner)
 	}
 	if begun && err == nil { // the row has changed, even if the caller stops waiting for it
-		svc.engine.Report(engine.TaskBackupLog, nil)
-		svc.engine.Report(engine.TaskBackupBase, nil)
+		svc.engine.Tasks.Report(engine.TaskBackupLog, nil)
+		svc.engine.Tasks.Report(engine.TaskBackupBase, nil)
 		svc.resumed.Store(true)
 	}
 	if err == nil {

@@ -61,7 +61,7 @@ func TestAnAuditEntryIsWrittenWhenPushesAreNot(t *testing.T) {
 	})
 	_, err := r.b.Admin.SetMaintenance(r.Context(), true)
 	r.must(err)
-	if full, _ := r.b.Engine.DiskFull(); !full {
+	if full, _ := r.b.Engine.Disk.Full(); !full {
 		t.Fatal("the disk is not full")
 	}
 	entry := inspect.AuditEntry{Action: "x", Subject: new("ops\nlevel=ERROR"), Group: new(strings.Repeat("€", 1000)), Details: []byte("{}")}

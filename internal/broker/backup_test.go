@@ -51,7 +51,7 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 			want, lsn = dump(t, b), b.Engine.Log.Last()
 			w.acts(150)
 			for range 3 {
-				if err := b.Store.CheckpointNow(true, true); err != nil {
+				if err := b.Store.Checkpointer.Run(true, true); err != nil {
 					t.Fatal(err)
 				}
 			}

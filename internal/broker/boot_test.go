@@ -62,11 +62,11 @@ func (w *world) storageWork(t *testing.T) {
 	var err error
 	switch w.r.IntN(6) {
 	case 0:
-		_, err = b.Store.Flush()
+		_, err = b.Store.Flusher.Flush()
 	case 1, 2:
-		err = b.Store.CheckpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
+		err = b.Store.Checkpointer.Run(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
 	case 3:
-		err = b.Store.MergeIfDue()
+		err = b.Store.Merger.RunIfDue()
 	case 4:
 		b.retention.Run()
 		b.Store.DeleteRetiredFiles()
@@ -117,7 +117,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.Store.CheckpointNow(base, false)
+		return b.Store.Checkpointer.Run(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -144,7 +144,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.Store.Chains()[0].Newest(); newest.IsBase() {
+	if newest := b.Store.Checkpointer.Chains()[0].Newest(); newest.IsBase() {
 		t.Fatal("a delta was to be tested")
 	}
 	w.acts(10)
@@ -160,7 +160,7 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.Store.CheckpointNow(base, false)
+		return b.Store.Checkpointer.Run(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -187,13 +187,13 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	want, newest := dump(t, b), b.Store.Chains()[0].Newest()
+	want, newest := dump(t, b), b.Store.Checkpointer.Chains()[0].Newest()
 	if newest.IsBase() || newest.Prev != newest.Serial-2 {
 		t.Fatalf("%+v stands on what failed", newest)
 	}
 	for range 8 { // the order of a map must not matter
 		again := reopened(t, b, c)
-		if got := again.Store.Chains()[0].Newest().Serial; got != newest.Serial {
+		if got := again.Store.Checkpointer.Chains()[0].Newest().Serial; got != newest.Serial {
 			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.Serial)
 		}
 		sameDump(t, "with a checkpoint too many", want, dump(t, again))
@@ -216,15 +216,15 @@ func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 				return
 			}
 			var err error
-			if announced, err = b.Store.Flush(); err != nil || announced == 0 {
+			if announced, err = b.Store.Flusher.Flush(); err != nil || announced == 0 {
 				t.Fatalf("flush: record %d, %v", announced, err)
 			}
 		}
-		err := b.Store.CheckpointNow(true, false)
+		err := b.Store.Checkpointer.Run(true, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info := b.Store.Chains()[0].Newest(); info.LSN >= announced || info.Durable < announced {
+		if info := b.Store.Checkpointer.Chains()[0].Newest(); info.LSN >= announced || info.Durable < announced {
 			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.LSN, info.Durable, announced)
 		}
 		if got := b.Engine.Log.Stats().Synced; got < announced {

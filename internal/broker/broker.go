@@ -95,7 +95,7 @@ func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	if cfg.Objects.RestoreIfEmpty {
 		b.Shipper.FindRivals = new(restore.Rivals).Find
 	}
-	b.Store.CheckBucketWith(b.Shipper.CheckBucket)
+	b.Store.Objects.CheckBucketWith(b.Shipper.CheckBucket)
 	b.keys = fsck.NewKeyChecker(e, b.Store)
 	b.Offloader = backup.NewOffloader(e, b.Store, b.Shipper)
 	b.Eraser = erase.New(e, erase.Parts{

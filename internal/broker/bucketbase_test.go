@@ -94,8 +94,8 @@ func TestABaseLetsGoOfRetiredFilesOnAFullDisk(t *testing.T) {
 	r.fail(func(c faultystore.Call) bool {
 		if c.Op == faultystore.Put && !r.full.Swap(true) {
 			r.deleteQueue("q")
-			r.must(r.b.Store.MergeIfDue())
-			r.b.Engine.CheckDisk()
+			r.must(r.b.Store.Merger.RunIfDue())
+			r.b.Engine.Disk.Check()
 		}
 		return false
 	})

@@ -20,7 +20,7 @@ func TestTheLogIsKeptForTwoCheckpointsWhileTheStateIsSmall(t *testing.T) {
 			t.Fatalf("after %d pushes the log has %d bytes", 2*i+2, kept)
 		}
 	}
-	chains := r.b.Store.Chains()
+	chains := r.b.Store.Checkpointer.Chains()
 	if len(chains) != 2 || len(chains[0].Files) != 1 || len(chains[1].Files) != 1 {
 		t.Errorf("%d checkpoints stand on others: %+v", len(chains), chains)
 	}

@@ -29,7 +29,7 @@ func TestACheckpointThatCannotBeCompletedReplacesNothing(t *testing.T) {
 			dir := filepath.Join(r.cfg.Dir, "checkpoints")
 			before, mend := byName(t, dir), spoil(r)
 			for range 2 {
-				assert.ErrorContains(t, r.b.Store.CheckpointNow(true, false), "checkpoint")
+				assert.ErrorContains(t, r.b.Store.Checkpointer.Run(true, false), "checkpoint")
 				assert.DeepEqual(t, byName(t, dir), before)
 			}
 			mend()

@@ -26,7 +26,7 @@ func (c Clock) steps() *state.Clock {
 }
 
 // Now returns the steady time.
-func (c Clock) Now() int64 { return c.engine.Config.Now() + c.engine.ClockLead() }
+func (c Clock) Now() int64 { return c.engine.Config.Now() + c.engine.Clock.Lead() }
 
 // Wall returns what the system clock shows at a steady time.
 func (c Clock) Wall(steady int64) int64 { return c.steps().Wall(steady) }
@@ -40,4 +40,4 @@ func (c Clock) CreatedAt(partition queend.ID, steady int64) int64 {
 func (c Clock) Steady(wall int64) int64 { return c.steps().Steady(wall) }
 
 // Status returns the difference between the two kinds of time, and the last step.
-func (c Clock) Status() engine.ClockStatus { return c.engine.ClockStatus() }
+func (c Clock) Status() engine.ClockStatus { return c.engine.Clock.Status() }

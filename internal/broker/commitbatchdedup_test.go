@@ -27,7 +27,7 @@ func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.
 		r.push(series(prefix, 50)...)
 		r.flushed()
 	}
-	r.must(r.b.Store.IndexIfDue())
+	r.must(r.b.Store.IDIndex.RunIfDue())
 	push := func(want error, ids ...string) {
 		t.Helper()
 		var items []produce.PushItem

@@ -24,7 +24,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(5, 5))}
 	for _, base := range []bool{true, false, true, false, false} {
 		w.acts(150)
-		err := b.Store.CheckpointNow(base, false)
+		err := b.Store.Checkpointer.Run(base, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +122,7 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	w.acts(100)
 	old := filepath.Join(t.TempDir(), "old")
 	for i := range 5 {
-		if err := b.Store.CheckpointNow(true, false); err != nil {
+		if err := b.Store.Checkpointer.Run(true, false); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {
@@ -224,7 +224,7 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		c.advance(11 * state.Second)
 	}
 	last := b.Engine.Log.Last()
-	for _, chain := range b.Store.Chains() {
+	for _, chain := range b.Store.Checkpointer.Chains() {
 		if chain.LSN() != last {
 			t.Fatalf("a chain ends at %d, the log at %d", chain.LSN(), last)
 		}
@@ -268,7 +268,7 @@ func TestClosingLeavesNothingToReplay(t *testing.T) {
 	if err := b.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.Store.Chains()[0].Newest(); newest.LSN != b.Engine.Log.Last() {
+	if newest := b.Store.Checkpointer.Chains()[0].Newest(); newest.LSN != b.Engine.Log.Last() {
 		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.LSN, b.Engine.Log.Last())
 	}
 }

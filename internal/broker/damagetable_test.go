@@ -32,7 +32,7 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	r.cfg.LogSegmentBytes, r.cfg.CheckpointBytes = 4<<10, 64<<10 // so little that deltas are worth it
 	r.open()
 	cut := func(base bool) {
-		r.must(r.b.Store.CheckpointNow(base, false))
+		r.must(r.b.Store.Checkpointer.Run(base, false))
 	}
 	n := 0
 	push := func(count int) {

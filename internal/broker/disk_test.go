@@ -28,11 +28,11 @@ func TestPushesAreRefusedWhileTheDiskIsNearlyFull(t *testing.T) {
 		full bool
 	}{{50, false}, {84, false}, {85, true}, {99, true}, {82, true}, {80, true}, {79, false}, {84, false}} {
 		used = step.used
-		b.Engine.CheckDisk()
-		if full, _ := b.Engine.DiskFull(); full != step.full {
+		b.Engine.Disk.Check()
+		if full, _ := b.Engine.Disk.Full(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
-		release, err := b.Engine.Admit(context.Background(), 10)
+		release, err := b.Engine.Admission.Admit(context.Background(), 10)
 		if step.full {
 			refusedWith(t, engine.CodeStorageFull, err)
 			continue
@@ -56,8 +56,8 @@ func TestAHighMarkBelowTheLowOneIsBoth(t *testing.T) {
 		full bool
 	}{{49, false}, {60, true}, {60, true}, {60, true}, {50, true}, {49, false}, {49, false}} {
 		used = step.used
-		b.Engine.CheckDisk()
-		if full, _ := b.Engine.DiskFull(); full != step.full {
+		b.Engine.Disk.Check()
+		if full, _ := b.Engine.Disk.Full(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
 	}
@@ -75,8 +75,8 @@ func TestTheDefaultGateAlsoNeedsLittleFreeSpace(t *testing.T) {
 		var got []string
 		said := ""
 		for _, left = range free {
-			b.Engine.CheckDisk()
-			release, err := b.Engine.Admit(context.Background(), 1)
+			b.Engine.Disk.Check()
+			release, err := b.Engine.Admission.Admit(context.Background(), 1)
 			if err == nil {
 				release()
 				got = append(got, "open")
@@ -99,19 +99,19 @@ func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 	cfg := testConfig(t.TempDir(), newClock())
 	cfg.AdmitBytes, cfg.AdmitHoldMS = 100, 1
 	b := openTest(t, cfg)
-	release, err := b.Engine.Admit(context.Background(), 80)
+	release, err := b.Engine.Admission.Admit(context.Background(), 80)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = b.Engine.Admit(context.Background(), 80)
+	_, err = b.Engine.Admission.Admit(context.Background(), 80)
 	refusedWith(t, engine.CodeOverloaded, err)
 	release()
-	if release, err = b.Engine.Admit(context.Background(), 80); err != nil {
+	if release, err = b.Engine.Admission.Admit(context.Background(), 80); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err = b.Engine.Admit(ctx, 80)
+	_, err = b.Engine.Admission.Admit(ctx, 80)
 	refusedWith(t, engine.CodeTimeout, err)
 	release()
 }

@@ -29,7 +29,7 @@ func positions(t *testing.T) *rig {
 		ids = append(ids, fmt.Sprintf("%02d", i))
 	}
 	cut := func() {
-		r.must(r.b.Store.CheckpointNow(true, false))
+		r.must(r.b.Store.Checkpointer.Run(true, false))
 	}
 	r.push(ids[:10]...)
 	r.flushed()

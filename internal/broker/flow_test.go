@@ -179,7 +179,7 @@ func TestFL14_APolicyIsInEveryCheckpointUntilItsGroupIsDeleted(t *testing.T) {
 	_, existed, err := r.b.Admin.DeleteGroup(context.Background(), state.DefaultTenant, "", nil, true)
 	assert.Assert(t, existed && err == nil, err)
 	r.reopen()
-	chains := r.b.Store.Chains()
+	chains := r.b.Store.Checkpointer.Chains()
 	assert.Assert(t, len(chains[len(chains)-1].Files) > 1, "the last checkpoint is no delta")
 	r.pushKey("b", 1)
 	r.pop(1).want("b")

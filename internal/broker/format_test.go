@@ -318,7 +318,7 @@ func (r *rig) settings(queue string, options ...string) {
 
 func (r *rig) checkpointed(base bool) {
 	r.Helper()
-	r.must(r.b.Store.CheckpointNow(base, false))
+	r.must(r.b.Store.Checkpointer.Run(base, false))
 }
 
 // writeFormat creates the archives of the current format.

@@ -224,8 +224,8 @@ func TestTheReceiptsInTheSampleOfFormat5StillWork(t *testing.T) {
 func (r *rig) populateClock(queue string) {
 	e := r.b.Engine
 	for i, wrongBy := range []int64{state.Hour, 0} {
-		e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + wrongBy }
-		r.must(e.FollowClock())
+		e.Config.Wall = func() int64 { return e.Config.Now() + e.Clock.Lead() + wrongBy }
+		r.must(e.Clock.Follow())
 		r.pushTo(queue, "p", fmt.Sprint(i))
 	}
 	e.Config.Wall = nil

@@ -37,7 +37,7 @@ func TestA11_APauseAndItsEndSurviveEveryKindOfCheckpoint(t *testing.T) {
 	r.checkpointed(true)
 	r.resume("q", "g")
 	r.checkpointed(false)
-	if chains := r.b.Store.Chains(); len(chains[len(chains)-1].Files) < 2 {
+	if chains := r.b.Store.Checkpointer.Chains(); len(chains[len(chains)-1].Files) < 2 {
 		t.Fatal("the resume is in no delta")
 	}
 	r.reopen()

@@ -62,11 +62,11 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 		}},
 		{engine.TaskCleanup, func(r *rig) func() {
 			r.checkpointed(true)
-			oldest := r.b.Store.Chains()[0].Files[0].Path
+			oldest := r.b.Store.Checkpointer.Chains()[0].Files[0].Path
 			r.checkpointed(true)
 			r.must(os.Remove(oldest))
 			r.must(os.MkdirAll(filepath.Join(oldest, "busy"), 0o700))
-			if err := r.b.Store.CheckpointNow(true, false); err == nil {
+			if err := r.b.Store.Checkpointer.Run(true, false); err == nil {
 				r.Fatal("the oldest checkpoint was deleted")
 			}
 			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
@@ -85,7 +85,7 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.flushed()
 			_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
 			r.must(err)
-			r.must(r.b.Store.MergeIfDue())
+			r.must(r.b.Store.Merger.RunIfDue())
 			r.must(r.b.Engine.AwaitSynced(r.b.Engine.Log.Last()))
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},

@@ -56,7 +56,7 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	if ready() != engine.SweepStep {
 		t.Fatalf("%d partitions were examined within the record, want %d", ready(), engine.SweepStep)
 	}
-	for r.b.Engine.AnySweep() {
+	for r.b.Engine.Sweeps.Any() {
 		r.b.Tick()
 	}
 	if ready() != n {

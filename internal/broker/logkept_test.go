@@ -30,10 +30,10 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 			if err := b.Engine.Await(context.Background(), b.Engine.Log.Last()); err != nil {
 				t.Fatal(err)
 			}
-			if err := b.Store.CheckpointIfDue(); err != nil {
+			if err := b.Store.Checkpointer.RunIfDue(); err != nil {
 				t.Fatal(err)
 			}
-			chains := b.Store.Chains()
+			chains := b.Store.Checkpointer.Chains()
 			newest := chains[len(chains)-1].Files[0]
 			return newest.Serial, newest.Size, b.Engine.Log.Stats().DiskBytes
 		}

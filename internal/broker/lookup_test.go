@@ -72,7 +72,7 @@ func (l *testPartition) push(size int, txns ...string) {
 
 func (l *testPartition) flush() {
 	l.t.Helper()
-	if _, err := l.b.Store.Flush(); err != nil {
+	if _, err := l.b.Store.Flusher.Flush(); err != nil {
 		l.t.Fatal(err)
 	}
 }
@@ -154,7 +154,7 @@ func TestAnIDLookupAgreesWithAPlainList(t *testing.T) {
 				case 0, 1:
 					l.flush()
 				case 2:
-					if err := b.Store.MergeIfDue(); err != nil {
+					if err := b.Store.Merger.RunIfDue(); err != nil {
 						t.Fatal(err)
 					}
 				case 3:
@@ -242,7 +242,7 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	l.flush()
 	l.setStart(30)
 	c.advance(11 * state.Minute) // old small files are merged even when they are few
-	if err := b.Store.MergeIfDue(); err != nil {
+	if err := b.Store.Merger.RunIfDue(); err != nil {
 		t.Fatal(err)
 	}
 	settled(t, b)

@@ -54,9 +54,9 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 			m.fill(65, "high")
 			m.collect()
 			m.wantLevelAfter(state.Minute, "high")
-			<-m.b.Engine.MemorySignal
+			<-m.b.Engine.Memory.Signal
 			grow(m)
-			assert.Equal(t, len(m.b.Engine.MemorySignal), 1)
+			assert.Equal(t, len(m.b.Engine.Memory.Signal), 1)
 			m.setHeap(80)
 			m.collect()
 			m.wantLevelAfter(0, "full")
@@ -272,13 +272,13 @@ func TestOnlyNewPartitionsAreFlushedAndPackedEarly(t *testing.T) {
 	push := m.pushing(itemsInPartitions(series("n", 10_000)...)...)
 	m.fill(55, "high")
 	m.must(push())
-	m.must(m.b.Store.FlushIfDue())
+	m.must(m.b.Store.Flusher.RunIfDue())
 	m.later(state.Second)
 	m.b.Engine.Pack()
 	assert.Equal(t, m.b.Engine.State.Partitions.Packed(), 10_000)
 
 	m.must(push())
-	m.must(m.b.Store.FlushIfDue())
+	m.must(m.b.Store.Flusher.RunIfDue())
 	assert.Assert(t, m.b.Engine.State.TailBytes.Load() > 0)
 }
 

@@ -217,7 +217,7 @@ func TestAcknowledgedMessagesWaitOnlyForAnExhaustedMemory(t *testing.T) {
 
 	m.fill(95, "exhausted")
 	m.maintenance(false)
-	assert.Assert(t, m.b.Engine.TakeReserve(310_000)) // for 6,200 seconds
+	assert.Assert(t, m.b.Engine.Memory.TakeReserve(310_000)) // for 6,200 seconds
 	m.wantCode(m.b.Producer.DrainSpool(), engine.CodeMemoryFull)
 	for range 10 { // more often than a timer may fail
 		m.fireAfter(600 * state.Second)
@@ -250,7 +250,7 @@ func TestABurstOfPartitionsClosesTheGateAtOnce(t *testing.T) {
 	m.fill(65, "high")
 	m.wantRefused("more than fit", m.pushing(itemsInPartitions(series("n", 30_000)...)...))
 	m.must(m.pushing(itemsInPartitions(series("n", 10_000)...)...)())
-	assert.Equal(t, len(m.b.Engine.MemorySignal), 1)
+	assert.Equal(t, len(m.b.Engine.Memory.Signal), 1)
 	m.setHeap(85)
 	m.wantLevelAfter(0, "full")
 }

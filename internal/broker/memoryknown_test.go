@@ -37,7 +37,7 @@ func TestA20_GroupsOfAWideBacklogCountBeforeAnyCollection(t *testing.T) {
 		err = m.registering(fmt.Sprint("instance-", groups), "all")
 	}
 	m.wantCode(err, engine.CodeMemoryFull)
-	for m.b.Engine.AnySweep() {
+	for m.b.Engine.Sweeps.Any() {
 		m.b.Tick()
 	}
 	status := m.b.Telemetry.Health().Memory

@@ -32,7 +32,7 @@ func TestShortRunsEndUpCompressedWhateverTheSizeOfAFlush(t *testing.T) {
 			rig.flushed()
 		}
 		rig.later(rig.b.Engine.Config.SealAgeSeconds * state.Second)
-		rig.must(rig.b.Store.MergeIfDue())
+		rig.must(rig.b.Store.Merger.RunIfDue())
 		if stored := rig.b.Telemetry.Stats().Storage.SegmentBytes; stored > int64(flushes*flushBytes/4) {
 			t.Errorf("%d flushes of %d bytes take %d bytes", flushes, flushBytes, stored)
 		}
@@ -83,7 +83,7 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 				rig.must(err)
 				rig.flushed()
 			}
-			rig.must(rig.b.Store.MergeIfDue())
+			rig.must(rig.b.Store.Merger.RunIfDue())
 			if files := len(rig.b.Engine.State.Catalog.Files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
@@ -119,7 +119,7 @@ func TestStateSurvivesAKillAtAnyStepOfAJoin(t *testing.T) {
 		sameDump(t, name, dump(t, b), dump(t, again))
 		kill(t, again)
 	}
-	rig.must(b.Store.MergeIfDue())
+	rig.must(b.Store.Merger.RunIfDue())
 	b.Store.OnStep = nil
 	if runs := b.Telemetry.Stats().Storage.SegmentRuns; runs > partitions*flushes/4 {
 		t.Errorf("%d runs are left", runs)
@@ -134,7 +134,7 @@ func TestAStopLeavesNoReplacedFileForTheQuarantine(t *testing.T) {
 		r.push(fmt.Sprint(i))
 		r.flushed()
 	}
-	r.must(r.b.Store.MergeIfDue())
+	r.must(r.b.Store.Merger.RunIfDue())
 	r.reopen()
 	if kept := filesOf(t, r.b, "quarantine"); len(kept) > 0 {
 		t.Errorf("in quarantine: %v", kept)

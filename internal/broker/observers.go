@@ -49,7 +49,7 @@ func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.Partition
 
 func (o observers) Appended(p *state.Partition, n int) {
 	o.b.Traffic.NotePush(p, n)
-	o.b.Store.TailGrew(p)
+	o.b.Store.Flusher.TailGrew(p)
 	o.b.retention.Appended(p, n)
 	o.b.capacity.Appended(p)
 	o.b.delivery.Appended(p)

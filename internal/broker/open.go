@@ -87,20 +87,20 @@ func (b *Broker) checkSettings() error {
 
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
-	b.Engine.StartWheel()
+	b.Engine.Wheel.Start()
 	b.Store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
 	b.Timers.Restore()
 	b.Engine.State.Observer = observers{b}
-	b.Engine.CheckDisk()
-	b.Store.TrimCache()
+	b.Engine.Disk.Check()
+	b.Store.Objects.TrimCache()
 	b.checkMemory()
 }
 
 // startPlanning does the steps of a start that may write records. A follower does them when it leads.
 func (b *Broker) startPlanning() {
-	b.Engine.NoteClockStep(engine.TaskReplica)
+	b.Engine.Clock.NoteStep(engine.TaskReplica)
 	b.recordProtections()
 	b.Admin.MigrateSpreadQueues()
 	b.Streams.Start()
@@ -117,15 +117,15 @@ func (b *Broker) startPlanning() {
 func (b *Broker) Close(ctx context.Context) error {
 	skips := ctx.Err() != nil
 	b.StopWaiting()
-	b.Engine.StopBackground()
+	b.Engine.Tasks.Stop()
 	b.Losses.Log(true)
 	if skips {
 		return b.Store.Shutdown()
 	}
-	b.Engine.NoteClockStep(engine.Request)
+	b.Engine.Clock.NoteStep(engine.Request)
 	b.Telemetry.SaveHistory(true)
 	unshipped := b.Shipper.Finish(ctx)
-	if err := b.Store.CheckpointNow(false, true); err != nil {
+	if err := b.Store.Checkpointer.Run(false, true); err != nil {
 		b.Engine.Config.Log.Error("no checkpoint at the end", "error", err)
 	}
 	return cmp.Or(b.Store.Shutdown(), unshipped)
@@ -140,9 +140,9 @@ func (b *Broker) StopWaiting() {
 // Tick advances the timing wheel, which ends leases and delays, and returns when it is next due. The
 // broker calls it by itself unless Config.Manual is set.
 func (b *Broker) Tick() (next int64) {
-	next = b.Engine.Tick(engine.Request)
+	next = b.Engine.Wheel.Tick(engine.Request)
 	if due := EphemeralOf(b).Tick(); due != state.Never {
-		next = min(next, due+b.Engine.ClockLead())
+		next = min(next, due+b.Engine.Clock.Lead())
 	}
 	return next
 }
@@ -151,7 +151,7 @@ func (b *Broker) Tick() (next int64) {
 // which the sleeping background jobs would not notice.
 func (b *Broker) CatchUp() error {
 	b.Tick()
-	engine.Notify(b.Engine.TimerSignal)
+	engine.Notify(b.Engine.Wheel.Signal)
 	engine.Notify(EphemeralOf(b).Signal)
 	b.Consumer.TimeOut()
 	return b.Timers.Fire()

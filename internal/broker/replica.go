@@ -62,7 +62,7 @@ func ConvertToReplica(cfg engine.Config, newLog func(last queend.LSN) Replicated
 		return err
 	}
 	e.Replica = &engine.Replica{Log: newLog(e.Log.Last())}
-	e.StartWheel()
+	e.Wheel.Start()
 	b.Store.Restore()
 	err = b.Store.BecomeMember()
 	if e.Replica.Journal != nil {
@@ -81,7 +81,7 @@ func (r *Replica) Apply(lsn queend.LSN, rec []byte) (err error) {
 }
 
 // Backlogged reports whether flushing has fallen so far behind that Apply should pause.
-func (r *Replica) Backlogged() bool { return r.Engine.TailOver() > 0 }
+func (r *Replica) Backlogged() bool { return r.Engine.Admission.TailOver() > 0 }
 
 // SetIDWindow sets the cluster's value of Config.TxnWindowSeconds. It may be called at any time.
 func (r *Replica) SetIDWindow(seconds int64) { r.Engine.Replica.IDWindowSeconds.Store(seconds) }
@@ -97,7 +97,7 @@ func (r *Replica) SetWall(least, most int64) {
 }
 
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
-func (r *Replica) DiskFull() bool { return r.Engine.DiskIsFull() }
+func (r *Replica) DiskFull() bool { return r.Engine.Disk.IsFull() }
 
 // StorageFailure returns the failure of the last flush or checkpoint. It may be called at any time.
 func (r *Replica) StorageFailure() engine.TaskFailure {
@@ -124,7 +124,7 @@ func (r *Replica) NoteDamage(text string) { r.Store.Files.NoteDamage(text) }
 type PeriodicDigest = store.PeriodicDigest
 
 // PeriodicDigest returns the latest one, or the zero value. It may be called at any time.
-func (r *Replica) PeriodicDigest() PeriodicDigest { return r.Store.PeriodicDigest() }
+func (r *Replica) PeriodicDigest() PeriodicDigest { return r.Store.Checkpointer.PeriodicDigest() }
 
 // SetPeerDiskFull refuses pushes, or allows them again. A leader sets it while no entry can commit
 // without a member whose disk is nearly full. It may be called at any time.
@@ -134,7 +134,7 @@ func (r *Replica) SetPeerDiskFull(full bool) { r.Engine.Replica.PeerDiskFull.Sto
 type MemoryStatus = engine.MemoryStatus
 
 // Memory returns the status of this member's own memory. It may be called at any time.
-func (r *Replica) Memory() MemoryStatus { return r.Engine.ReportedMemory() }
+func (r *Replica) Memory() MemoryStatus { return r.Engine.Memory.Reported() }
 
 // SetPeerMemory makes the tightest memory of the other voters apply here too. It may be called at any time.
 func (r *Replica) SetPeerMemory(m MemoryStatus) { r.Engine.Replica.SetPeerMemory(m) }
@@ -169,7 +169,7 @@ func (r *Replica) Serve() {
 	r.Engine.LockedFor(engine.TaskReplica, func() {
 		// Log a timestamp after the step, or the next leader would move the leases by the same step again.
 		r.Engine.StepClock(r.step)
-		r.Engine.NoteDowntime()
+		r.Engine.Clock.NoteDowntime()
 		r.delivery.EmptyBuckets()
 		r.delivery.Started = r.Engine.Now() // a follower sees no pops, and counts no traffic
 		if r.moved {
@@ -178,7 +178,7 @@ func (r *Replica) Serve() {
 	})
 	r.startPlanning()
 	r.Engine.LockedFor(engine.TaskReplica, func() { r.Engine.Replica.Serving.Store(true) })
-	r.Engine.NoteClockStep(engine.TaskReplica)
+	r.Engine.Clock.NoteStep(engine.TaskReplica)
 	r.capacity.Wake()
 	r.Timers.Wake()
 	r.Producer.WakeDrain()
@@ -194,7 +194,7 @@ func (r *Replica) Snapshot(ctx context.Context, to store.BackupSink) error {
 // another replica may open the directory. Requests that still run fail.
 func (r *Replica) Retire() error {
 	r.StopWaiting()
-	r.Engine.StopBackground()
+	r.Engine.Tasks.Stop()
 	r.Store.EndTasks()
 	return r.Store.Shutdown()
 }
@@ -217,4 +217,6 @@ func (b *Broker) Retired() bool { return b.Engine.Log.Err() == engine.ErrRetired
 type Digest = state.Digest
 
 // Digest returns the digest of the state at a durable LSN. It walks over all of the state.
-func (b *Broker) Digest(ctx context.Context) (queend.LSN, Digest, error) { return b.Store.Digest(ctx) }
+func (b *Broker) Digest(ctx context.Context) (queend.LSN, Digest, error) {
+	return b.Store.Checkpointer.Digest(ctx)
+}

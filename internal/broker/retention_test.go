@@ -204,7 +204,7 @@ func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
 			t.Fatalf("%d partitions are listed", n)
 		}
 	}
-	if n := l.b.Engine.Wheel.Len(); n > 3 {
+	if n := l.b.Engine.Wheel.Pending.Len(); n > 3 {
 		t.Fatalf("%d entries on the wheel for one partition", n)
 	}
 }
@@ -334,7 +334,7 @@ func TestR90_EachRoundIsExactThroughPushesFlushesAndMerges(t *testing.T) {
 			pushed = append(pushed, l.p().LastPush)
 			if random.IntN(6) == 0 {
 				l.flush()
-				assert.NilError(t, b.Store.MergeIfDue())
+				assert.NilError(t, b.Store.Merger.RunIfDue())
 			}
 			pause := state.Millisecond + random.Int64N(2*state.Second)
 			if random.IntN(100) == 0 {

@@ -91,7 +91,7 @@ func (r *rig) pass(d int64) {
 // flushed moves every message from memory into segment files.
 func (r *rig) flushed() {
 	r.Helper()
-	_, err := r.b.Store.Flush()
+	_, err := r.b.Store.Flusher.Flush()
 	r.must(err)
 }
 

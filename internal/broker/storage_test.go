@@ -51,9 +51,9 @@ func openTest(t *testing.T, cfg engine.Config) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Store.WalkStep, b.Store.InstallStep = 3, 2
+	b.Store.Checkpointer.WalkStep, b.Store.InstallStep = 3, 2
 	t.Cleanup(func() {
-		if !b.Engine.Stopping() {
+		if !b.Engine.Tasks.Stopping() {
 			kill(t, b)
 		}
 	})
@@ -402,5 +402,5 @@ func setDiskFull(e *engine.Engine, full bool) {
 	if e.Config.StatDisk = emptyDisk; full {
 		e.Config.StatDisk = func(string) (uint64, uint64, error) { return 99 << 30, 100 << 30, nil }
 	}
-	e.CheckDisk()
+	e.Disk.Check()
 }

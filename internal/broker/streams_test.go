@@ -187,8 +187,8 @@ func TestST46_ARunnersBatchKeepsItsOrderAcrossAClockStep(t *testing.T) {
 			r.later(600 * state.Second)
 			r.push("j", "i", "h", "g", "f", "e", "d", "c")
 			e := r.b.Engine
-			e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + step }
-			r.must(e.FollowClock())
+			e.Config.Wall = func() int64 { return e.Config.Now() + e.Clock.Lead() + step }
+			r.must(e.Clock.Follow())
 			r.push("b", "a")
 			r.popAs("streams.query", 20) // a first delivery may end at the step
 			r.pass(1000 * state.Second)

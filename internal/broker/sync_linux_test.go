@@ -89,14 +89,14 @@ func (r *cutRig) consumeNext() error {
 
 func (r *cutRig) mergeAndDelete() error {
 	r.later(11 * state.Minute) // then two small files are enough for a merge
-	err := r.b.Store.MergeIfDue()
+	err := r.b.Store.Merger.RunIfDue()
 	r.b.Store.DeleteRetiredFiles()
 	return err
 }
 
 // checkpoint looks for the file itself, because the older checkpoint and the log would hide its loss.
 func (r *cutRig) checkpoint() error {
-	err := r.b.Store.CheckpointNow(true, false)
+	err := r.b.Store.Checkpointer.Run(true, false)
 	if err == nil {
 		path := "data/checkpoints/" + filepath.Base(r.newest())
 		assert.Assert(r, r.disk.Cut()[0][path] != nil, "%s is not durable", path)

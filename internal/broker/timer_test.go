@@ -111,7 +111,7 @@ func TestTheWheelSignalsTheEarliestTimerAndKeepsNoEntryForEach(t *testing.T) {
 		assert.Assert(t, signalled())
 		r.must(r.b.Timers.Fire())
 	}
-	assert.Assert(t, r.b.Engine.Wheel.Len() < 10, "%d entries", r.b.Engine.Wheel.Len())
+	assert.Assert(t, r.b.Engine.Wheel.Pending.Len() < 10, "%d entries", r.b.Engine.Wheel.Pending.Len())
 }
 
 func TestPartitionsOfBodiesAreHiddenAndRemovedWhenUnused(t *testing.T) {
@@ -176,13 +176,13 @@ func TestAFullDiskHoldsFiringBackAndAllowsCancels(t *testing.T) {
 	})
 	r.applyTimers(timerOp("a", 0), timerOp("b", 0))
 	used = 99
-	r.b.Engine.CheckDisk()
+	r.b.Engine.Disk.Check()
 	r.fireAfter(state.Hour)
 	_, err := r.b.Timers.Apply(r.Context(), state.DefaultTenant, nil, []timer.Op{timerOp("c", 0)})
 	r.wantCode(err, engine.CodeStorageFull)
 	assert.Equal(t, r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "b"})[0].Status, timer.Cancelled)
 	used = 0
-	r.b.Engine.CheckDisk()
+	r.b.Engine.Disk.Check()
 	r.fireAfter(state.Second)
 	r.consumeAll().want("a")
 }

@@ -28,9 +28,9 @@ func timerBench(b *testing.B, n int, delay func(*rand.Rand) int64) (br *Broker, 
 		}
 		_, err := br.Timers.Apply(b.Context(), state.DefaultTenant, nil, ops)
 		assert.NilError(b, err)
-		assert.NilError(b, br.Store.FlushIfDue())
+		assert.NilError(b, br.Store.Flusher.RunIfDue())
 	}
-	assert.NilError(b, br.Store.CheckpointNow(false, true))
+	assert.NilError(b, br.Store.Checkpointer.Run(false, true))
 	return br, now
 }
 

@@ -195,9 +195,9 @@ func TestCompactionHoldsUpFiringOnlyForAPartOfTheTimersUnlessItIsOverdue(t *test
 func TestACompactionThatIsStoppedBetweenTwoPartsRemovesNoBody(t *testing.T) {
 	r := newRig(t)
 	keys := r.populateWastefulTimers()
-	r.watchMoves(func(int64) { r.b.Engine.StopBackground() })
+	r.watchMoves(func(int64) { r.b.Engine.Tasks.Stop() })
 	r.compactTimers()
-	assert.Assert(t, r.b.Engine.Stopping())
+	assert.Assert(t, r.b.Engine.Tasks.Stopping())
 	r.close()
 	r.open()
 	r.fireAfter(31 * state.Day)

@@ -98,10 +98,10 @@ func TestAnEarlyFiringThatCannotBeStoredLeavesTheTimerAsItIs(t *testing.T) {
 	}
 	f("large", engine.CodeConflict)
 	used = 99
-	r.b.Engine.CheckDisk()
+	r.b.Engine.Disk.Check()
 	f("small", engine.CodeStorageFull)
 	used = 10
-	r.b.Engine.CheckDisk()
+	r.b.Engine.Disk.Check()
 	_, err := r.b.Timers.FireNow(r.Context(), state.DefaultTenant, "q", "small")
 	r.must(err)
 	r.consumeAll().want("small")

@@ -16,7 +16,7 @@ func (r *rig) meteredRounds(pause int64) {
 			task.Run = steps(func() { task.Tick() })
 		}
 		before := r.b.Engine.Timings()
-		r.must(r.b.Engine.RunOnce(task))
+		r.must(r.b.Engine.Tasks.RunOnce(task))
 		after := r.b.Engine.Timings()
 		assert.Equal(r, after.LockWaits, before.LockWaits, "%v took the lock as a request", task.Kind)
 		listed := false
@@ -65,7 +65,7 @@ func TestRequestsCountForNoJob(t *testing.T) {
 	r := newRig(t)
 	before := r.b.Engine.Timings()
 	r.push("a", "b")
-	r.must(r.b.Store.CheckpointNow(true, true)) // as a backup does
+	r.must(r.b.Store.Checkpointer.Run(true, true)) // as a backup does
 	r.pop(2).ack("b=completed")
 	r.b.Inspect.Gauges()
 	assert.DeepEqual(t, r.b.Engine.Timings().Jobs, before.Jobs)

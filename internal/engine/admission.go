@@ -9,13 +9,15 @@ import (
 	"queend/internal/membudget"
 )
 
-// admission is the write budget, which applies backpressure to producers. It bounds the bytes of
+// Admission is the write budget, which applies backpressure to producers. It bounds the bytes of
 // pushes in progress, plus the bytes by which flushes and joins have fallen behind. A push that
 // does not fit waits in a FIFO queue.
 //
 // The request that has the overdraft of the memory for reads goes first, and waits only for flushes and joins. An
 // admitted request may be waiting for that overdraft.
-type admission struct {
+type Admission struct {
+	engine *Engine
+
 	budget int64        // negative: unlimited
 	over   func() int64 // bytes by which flushing has fallen behind
 
@@ -34,16 +36,15 @@ type admitted struct {
 
 // Admit reserves bytes of the write budget, and waits up to AdmitHoldMS for them. The caller must
 // call release once the push is durable or has failed. The error is a *Refusal.
-func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err error) {
-	if err := e.DiskRefusal(); err != nil {
+func (a *Admission) Admit(ctx context.Context, bytes int64) (release func(), err error) {
+	if err := a.engine.Disk.Refusal(); err != nil {
 		return nil, err
 	}
-	return e.AdmitDraining(ctx, bytes)
+	return a.AdmitDraining(ctx, bytes)
 }
 
 // AdmitDraining is Admit for a small write of a consumer, without which a full disk could not be emptied.
-func (e *Engine) AdmitDraining(ctx context.Context, bytes int64) (release func(), err error) {
-	a := &e.Admission
+func (a *Admission) AdmitDraining(ctx context.Context, bytes int64) (release func(), err error) {
 	if a.budget < 0 {
 		return func() {}, nil
 	}
@@ -54,7 +55,7 @@ func (e *Engine) AdmitDraining(ctx context.Context, bytes int64) (release func()
 		return release, nil
 	default:
 	}
-	hold := time.NewTimer(time.Duration(e.Config.AdmitHoldMS) * time.Millisecond)
+	hold := time.NewTimer(time.Duration(a.engine.Config.AdmitHoldMS) * time.Millisecond)
 	defer hold.Stop()
 	select {
 	case <-w.in:
@@ -65,20 +66,20 @@ func (e *Engine) AdmitDraining(ctx context.Context, bytes int64) (release func()
 	case <-hold.C:
 		release()
 		return nil, Refuse(CodeOverloaded, "the write budget is full")
-	case <-e.Background.Done():
+	case <-a.engine.Tasks.Context.Done():
 		release()
 		return nil, Refuse(CodeTimeout, "the broker is closing; nothing was stored")
 	}
 }
 
 // Fits reports whether bytes would be admitted at once. It does not reserve them.
-func (a *admission) Fits(bytes int64) bool {
+func (a *Admission) Fits(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.budget < 0 || len(a.waiters) == 0 && a.taken+a.over()+a.lag.excess()+bytes <= a.budget
 }
 
-func (a *admission) enter(bytes int64, overdrawn bool) *admitted {
+func (a *Admission) enter(bytes int64, overdrawn bool) *admitted {
 	w := &admitted{bytes: bytes, overdrawn: overdrawn, in: make(chan struct{})}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -92,7 +93,7 @@ func (a *admission) enter(bytes int64, overdrawn bool) *admitted {
 }
 
 // leave removes a waiting push, or returns the bytes of an admitted one.
-func (a *admission) leave(w *admitted) {
+func (a *Admission) leave(w *admitted) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if i := slices.Index(a.waiters, w); i >= 0 {
@@ -104,7 +105,7 @@ func (a *admission) leave(w *admitted) {
 }
 
 // Changed admits waiting pushes after a flush has shrunk the tails.
-func (a *admission) Changed() {
+func (a *Admission) Changed() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.advance()
@@ -112,7 +113,7 @@ func (a *admission) Changed() {
 
 // advance admits waiting pushes in order while they fit. A push that is larger than the whole
 // budget is admitted when it is alone.
-func (a *admission) advance() {
+func (a *Admission) advance() {
 	over := a.over() + a.lag.excess()
 	for len(a.waiters) > 0 {
 		w := a.waiters[0]
@@ -128,7 +129,9 @@ func (a *admission) advance() {
 }
 
 // TailOver returns by how many bytes the tails exceed twice Config.TailBytes.
-func (e *Engine) TailOver() int64 { return max(e.State.TailBytes.Load()-2*e.Config.TailBytes, 0) }
+func (a *Admission) TailOver() int64 {
+	return max(a.engine.State.TailBytes.Load()-2*a.engine.Config.TailBytes, 0)
+}
 
 // AdmissionStats describe the write budget, in bytes.
 type AdmissionStats struct {
@@ -137,7 +140,7 @@ type AdmissionStats struct {
 	Waiting int // pushes that wait for the budget
 }
 
-func (a *admission) Stats() AdmissionStats {
+func (a *Admission) Stats() AdmissionStats {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return AdmissionStats{Budget: a.budget, Taken: a.taken, Waiting: len(a.waiters)}

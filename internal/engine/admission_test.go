@@ -4,7 +4,7 @@ import "testing"
 
 func TestTheWriteBudgetLetsInFirstWhoCameFirst(t *testing.T) {
 	over := int64(0)
-	a := &admission{budget: 100, over: func() int64 { return over }}
+	a := &Admission{budget: 100, over: func() int64 { return over }}
 	in := func(w *admitted) bool {
 		select {
 		case <-w.in:

@@ -24,22 +24,22 @@ type Task struct {
 
 // Start runs a task on a goroutine until the broker closes. After a failure it ignores Wake until the next
 // interval, because a failed flush wakes itself and would otherwise retry without a pause.
-func (e *Engine) Start(t Task) {
-	e.done.Go(func() {
+func (ts *Tasks) Start(t Task) {
+	ts.done.Go(func() {
 		pprof.SetGoroutineLabels(jobLabels[t.Kind])
 		tick := time.NewTicker(t.Every)
 		defer tick.Stop()
 		for woken := t.Wake; ; {
 			select {
-			case <-e.Background.Done():
+			case <-ts.Context.Done():
 				return
 			case <-woken:
 			case <-tick.C:
 			}
 			woken = t.Wake
 			if t.Tick != nil {
-				e.Meters.Run(t.Kind, func() { tick.Reset(max(time.Duration(t.Tick())*time.Microsecond, 1)) })
-			} else if e.RunOnce(t) != nil {
+				ts.engine.Meters.Run(t.Kind, func() { tick.Reset(max(time.Duration(t.Tick())*time.Microsecond, 1)) })
+			} else if ts.RunOnce(t) != nil {
 				woken = nil
 			}
 		}
@@ -47,23 +47,23 @@ func (e *Engine) Start(t Task) {
 }
 
 // RunOnce does one round of a task that has Run.
-func (e *Engine) RunOnce(t Task) error {
-	e.Meters.count(t.Kind, running, 1)
-	defer e.Meters.count(t.Kind, running, -1)
+func (ts *Tasks) RunOnce(t Task) error {
+	ts.engine.Meters.count(t.Kind, running, 1)
+	defer ts.engine.Meters.count(t.Kind, running, -1)
 	if t.Report {
-		return e.Attempt(t.Kind, t.Run)
+		return ts.Attempt(t.Kind, t.Run)
 	}
 	return t.Run()
 }
 
-// StopBackground ends the tasks and all waits for the bucket, and returns when the tasks have ended.
-func (e *Engine) StopBackground() {
-	e.stopBackground()
-	e.done.Wait()
+// Stop ends the tasks and all waits for the bucket, and returns when the tasks have ended.
+func (ts *Tasks) Stop() {
+	ts.cancel()
+	ts.done.Wait()
 }
 
-// Stopping reports whether StopBackground has been called.
-func (e *Engine) Stopping() bool { return e.Background.Err() != nil }
+// Stopping reports whether Stop has been called.
+func (ts *Tasks) Stopping() bool { return ts.Context.Err() != nil }
 
 // CloseLog ends all waits for the log and closes it.
 func (e *Engine) CloseLog() error {
@@ -77,7 +77,7 @@ func (e *Engine) CloseLog() error {
 // Sleep returns after a time, or when the broker closes.
 func (e *Engine) Sleep(microseconds int64) {
 	select {
-	case <-e.Background.Done():
+	case <-e.Tasks.Context.Done():
 	case <-time.After(time.Duration(microseconds) * time.Microsecond):
 	}
 }

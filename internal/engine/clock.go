@@ -13,9 +13,12 @@ import (
 
 // The engine keeps steady time, and logs the steps of the system clock. See state.Clock.
 
-// timekeeper is the state of the steady clock. The state lock guards it, but the atomic fields may be
+// Clock is the state of the steady clock. The state lock guards it, but the atomic fields may be
 // read without it.
-type timekeeper struct {
+type Clock struct {
+	engine *Engine
+	state  *state.State
+
 	now  int64        // the last value that Now returned
 	read int64        // the last value of Config.Now
 	lead atomic.Int64 // steady time minus Config.Now
@@ -25,14 +28,14 @@ type timekeeper struct {
 }
 
 // set defines the steady time that corresponds to the value read of Config.Now.
-func (c *timekeeper) set(read, steady int64) {
+func (c *Clock) set(read, steady int64) {
 	c.now, c.read = 0, read
 	c.lead.Store(steady - read)
 }
 
 // takeDowntime returns the downtime to record with a step, and clears down and longDown. Of the two
 // it chooses the one that overlaps more of the time which the system clock will repeat.
-func (c *timekeeper) takeDowntime(at, step int64) state.Span {
+func (c *Clock) takeDowntime(at, step int64) state.Span {
 	covered := func(s state.Span) int64 { return max(s.End-max(s.Start, at+step), 0) }
 	down := c.down
 	if c.longDown != (state.Span{}) && covered(c.longDown) >= covered(down) {
@@ -53,7 +56,7 @@ func (e *Engine) Now() int64 {
 	if e.Following() {
 		return e.State.LastTimestamp
 	}
-	c, read := &e.clock, e.Config.Now()
+	c, read := &e.Clock, e.Config.Now()
 	if read < c.read {
 		c.lead.Add(c.read - read)
 	}
@@ -66,53 +69,54 @@ func (e *Engine) Now() int64 {
 	return c.now
 }
 
-// ClockLead returns the steady time minus Config.Now. It needs no lock, and means nothing on a follower.
-func (e *Engine) ClockLead() int64 { return e.clock.lead.Load() }
+// Lead returns the steady time minus Config.Now. It needs no lock, and means nothing on a follower.
+func (c *Clock) Lead() int64 { return c.lead.Load() }
 
 // WallNow returns the time of the system clock, as far as the broker has followed it. The caller holds
 // the lock.
 func (e *Engine) WallNow() int64 { return e.Now() + e.State.Clock.Offset() }
 
 // KeepsTwoTimes reports whether steady time and wall time can ever differ.
-func (e *Engine) KeepsTwoTimes() bool {
-	return e.Config.Wall != nil || e.Replica != nil || len(e.State.Clock.Steps()) > 0
+func (c *Clock) KeepsTwoTimes() bool {
+	return c.engine.Config.Wall != nil || c.engine.Replica != nil || len(c.state.Clock.Steps()) > 0
 }
 
-// StartClock sets the steady clock of a single node after recovery. If the machine has run since the
+// Start sets the steady clock of a single node after recovery. If the machine has run since the
 // last broker did, its uptime says how much time has passed. Otherwise only the system clock can.
 //
 // An anchor that cannot be read or saved is no reason not to start, because a full disk causes that.
-func (e *Engine) StartClock(dir *datadir.Dir) {
-	read, boot := e.Config.Now(), e.Config.BootID
-	e.clock.set(read, read-e.State.Clock.Offset())
+func (c *Clock) Start(dir *datadir.Dir) {
+	read, boot := c.engine.Config.Now(), c.engine.Config.BootID
+	c.set(read, read-c.state.Clock.Offset())
 	if boot == "" {
-		e.NoteDowntime()
+		c.NoteDowntime()
 		return
 	}
 	saved, err := dir.Anchor()
 	if saved.BootID == boot {
-		e.clock.set(read, saved.BootedAt+read-e.Config.BootedAt)
+		c.set(read, saved.BootedAt+read-c.engine.Config.BootedAt)
 	}
-	e.NoteDowntime()
+	c.NoteDowntime()
 	// An earlier downtime may cover the error of a fast clock whose correction is still to be logged.
-	down, steps := e.clock.down, e.State.Clock.Steps()
+	down, steps := c.down, c.state.Clock.Steps()
 	unlogged := saved.DownEnd > 0 && (len(steps) == 0 || steps[len(steps)-1].At <= saved.DownStart)
 	length := down.End - down.Start
 	if unlogged && (isSmall(length) || saved.BootID == boot && length < saved.DownEnd-saved.DownStart) {
 		down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
-		e.clock.longDown = down
+		c.longDown = down
 	}
-	anchor := datadir.Anchor{BootID: boot, BootedAt: e.Config.BootedAt + e.ClockLead(), DownStart: down.Start, DownEnd: down.End}
+	anchor := datadir.Anchor{BootID: boot, BootedAt: c.engine.Config.BootedAt + c.Lead(), DownStart: down.Start, DownEnd: down.End}
 	if err = cmp.Or(err, dir.SetAnchor(anchor)); err != nil {
-		e.Config.Log.Warn("clock: a step of the system clock during a restart may count as downtime", "error", err)
+		c.engine.Config.Log.Warn("clock: a step of the system clock during a restart may count as downtime", "error",
+			err)
 	}
 }
 
 // NoteDowntime records that no broker has run since the last record. The caller holds the lock,
 // unless the broker is still starting.
-func (e *Engine) NoteDowntime() {
-	if last, now := e.State.LastTimestamp, e.Now(); last > 0 {
-		e.clock.down = state.Span{Start: last, End: now}
+func (c *Clock) NoteDowntime() {
+	if last, now := c.state.LastTimestamp, c.engine.Now(); last > 0 {
+		c.down = state.Span{Start: last, End: now}
 	}
 }
 
@@ -122,58 +126,58 @@ const StepTolerance = 500 * state.Millisecond
 // WallRange bounds the wall time minus Config.Now, since no clock can be read without a delay.
 type WallRange struct{ Least, Most int64 }
 
-func (e *Engine) readWall() (r WallRange, known bool) {
+func (c *Clock) readWall() (r WallRange, known bool) {
 	switch {
-	case e.Replica != nil:
-		if r := e.Replica.Wall.Load(); r != nil && e.Plans() {
+	case c.engine.Replica != nil:
+		if r := c.engine.Replica.Wall.Load(); r != nil && c.engine.Plans() {
 			return *r, true
 		}
-	case e.Config.Wall != nil:
-		before, wall, after := e.Config.Now(), e.Config.Wall(), e.Config.Now()
+	case c.engine.Config.Wall != nil:
+		before, wall, after := c.engine.Config.Now(), c.engine.Config.Wall(), c.engine.Config.Now()
 		return WallRange{wall - after, wall - before}, true
 	}
 	return r, false
 }
 
-// FollowClock is NoteClockStep, and returns when a step is durable.
-func (e *Engine) FollowClock() error {
-	if lsn := e.NoteClockStep(TaskClock); lsn != 0 {
-		return e.Log.Wait(context.Background(), lsn)
+// Follow is NoteStep, and returns when a step is durable.
+func (c *Clock) Follow() error {
+	if lsn := c.NoteStep(TaskClock); lsn != 0 {
+		return c.engine.Log.Wait(context.Background(), lsn)
 	}
 	return nil
 }
 
-// NoteClockStep commits a step if the system clock has made one, and returns its record or 0.
-func (e *Engine) NoteClockStep(kind TaskKind) (lsn queend.LSN) {
+// NoteStep commits a step if the system clock has made one, and returns its record or 0.
+func (c *Clock) NoteStep(kind TaskKind) (lsn queend.LSN) {
 	var step int64
-	e.LockedFor(kind, func() { step, lsn = e.followClock() })
+	c.engine.LockedFor(kind, func() { step, lsn = c.follow() })
 	rounded := func(micros int64) time.Duration {
 		return (time.Duration(micros) * time.Microsecond).Round(time.Millisecond)
 	}
 	if lsn != 0 {
-		e.Config.Log.Warn("clock: the system clock was set; instants follow it, and spans keep their length",
-			"step", rounded(step), "offset", rounded(e.State.Clock.Offset()))
+		c.engine.Config.Log.Warn("clock: the system clock was set; instants follow it, and spans keep their length",
+			"step", rounded(step), "offset", rounded(c.state.Clock.Offset()))
 	}
 	return lsn
 }
 
-// followClock returns a new difference from the system clock, and the record that has removed it.
+// follow returns a new difference from the system clock, and the record that has removed it.
 // The caller holds the lock.
-func (e *Engine) followClock() (step int64, lsn queend.LSN) {
-	wall, known := e.readWall()
+func (c *Clock) follow() (step int64, lsn queend.LSN) {
+	wall, known := c.readWall()
 	if !known {
 		return 0, 0
 	}
-	e.Now()
-	offset := e.State.Clock.Offset()
-	own := e.ClockLead() + offset
+	c.engine.Now()
+	offset := c.state.Clock.Offset()
+	own := c.Lead() + offset
 	if step = min(max(own, wall.Least), wall.Most) - own; isSmall(step) {
 		return 0, 0
 	}
-	rec := e.Begin()
-	down := e.clock.takeDowntime(rec.Timestamp, step)
+	rec := c.engine.Begin()
+	down := c.takeDowntime(rec.Timestamp, step)
 	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: down}})
-	return step, e.Commit(rec)
+	return step, c.engine.Commit(rec)
 }
 
 func isSmall(step int64) bool { return -StepTolerance < step && step < StepTolerance }
@@ -185,10 +189,10 @@ type ClockStatus struct {
 	LastStepAt int64 // the wall time of the last step; 0 if there has been none
 }
 
-// ClockStatus needs no lock.
-func (e *Engine) ClockStatus() ClockStatus {
+// Status needs no lock.
+func (c *Clock) Status() ClockStatus {
 	var s ClockStatus
-	if steps := e.State.Clock.Steps(); len(steps) > 0 {
+	if steps := c.state.Clock.Steps(); len(steps) > 0 {
 		last := steps[len(steps)-1]
 		s.Offset, s.LastStep, s.LastStepAt = last.To, last.To-last.From, last.At+last.To
 	}

@@ -45,7 +45,7 @@ func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
 	if e.State.Queue(tenant, name) != nil {
 		return nil
 	}
-	if err := cmp.Or(CheckNames(name, "", ""), e.CheckGrowth(name, 1)); err != nil {
+	if err := cmp.Or(CheckNames(name, "", ""), e.Memory.CheckGrowth(name, 1)); err != nil {
 		return err
 	}
 	rec := e.Begin()

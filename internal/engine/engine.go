@@ -15,7 +15,6 @@ import (
 	"queend/internal/disk/objstore"
 	"queend/internal/state"
 	"queend/log"
-	"queend/sched"
 )
 
 // Engine owns the state, its lock and the log. Every change follows the same steps:
@@ -37,33 +36,27 @@ type Engine struct {
 	Bucket  *objstore.Counter // Config.Objects.Store with counts of its calls, or nil
 	Replica *Replica          // nil on a single node
 
-	mu        sync.Mutex // the state lock; guards this block
-	holder    TaskKind
-	waits     lockWaits
-	State     *state.State
-	clock     timekeeper
-	Wheel     *sched.Wheel
-	timers    []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
-	nextTimer int64                          // the timer loop wakes at this time or earlier
-	sweeps    sweeps
-	freezes   map[state.QueueKey]*freeze
+	mu      sync.Mutex // the state lock; guards this block
+	holder  TaskKind
+	waits   lockWaits
+	State   *state.State
+	freezes map[state.QueueKey]*freeze
 
-	Meters    *Meters
+	Admission Admission
+	Clock     Clock
+	Disk      Disk
+	Local     Local
+	Memory    Memory
+	Rates     Rates
+	Sweeps    Sweeps
 	Tasks     Tasks
-	shipped   atomic.Uint64 // see Shipped
-	disk      diskGate
-	memory    memoryGate
-	Admission admission
-	Budget    cpuBudget
-	share     lockShare
-	rates     rates
+	Wheel     Wheel
 
-	TimerSignal    chan struct{}   // wakes the timer loop
-	MemorySignal   chan struct{}   // asks for CheckMemory
-	Background     context.Context // ends with StopBackground
-	stopBackground context.CancelFunc
-	done           sync.WaitGroup
-	stopped        chan struct{} // closed when the log is about to close
+	Meters  *Meters
+	Budget  cpuBudget
+	share   lockShare
+	shipped atomic.Uint64 // see Shipped
+	stopped chan struct{} // closed when the log is about to close
 }
 
 // New returns an engine with an empty state and no log.
@@ -73,20 +66,24 @@ func New(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{
-		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
-		TimerSignal: make(chan struct{}, 1), MemorySignal: make(chan struct{}, 1), stopped: make(chan struct{}),
-	}
-	e.Background, e.stopBackground = context.WithCancel(context.Background())
-	e.memory.promised = map[trackerKey]promise{}
+	e := &Engine{Config: cfg, Keys: keys, State: state.New(), stopped: make(chan struct{})}
+	e.Admission = Admission{engine: e, budget: cfg.AdmitBytes, over: e.Admission.TailOver}
+	e.Admission.lag.allowed = cfg.TailBytes / 2
+	e.Clock = Clock{engine: e, state: e.State}
+	e.Disk = Disk{engine: e}
+	e.Local = Local{engine: e}
+	e.Memory = Memory{engine: e, state: e.State, Signal: make(chan struct{}, 1), promised: map[trackerKey]promise{}}
+	e.Rates = Rates{engine: e}
+	e.Sweeps = Sweeps{engine: e, byOwner: map[any]*sweep{}}
+	e.Tasks = Tasks{engine: e, bucket: cfg.Objects.Store != nil}
+	e.Tasks.Context, e.Tasks.cancel = context.WithCancel(context.Background())
+	e.Wheel = Wheel{engine: e, Signal: make(chan struct{}, 1)}
 	e.Meters = MetersOf(&cfg)
 	e.share.sleep = e.Sleep
 	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)
-	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
-	if e.Tasks.bucket = cfg.Objects.Store != nil; e.Tasks.bucket {
+	if cfg.Objects.Store != nil {
 		e.Bucket = &objstore.Counter{Store: cfg.Objects.Store}
 	}
-	e.Admission.lag.allowed = cfg.TailBytes / 2
 	return e, nil
 }
 
@@ -118,9 +115,9 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
 	e.notePeriod(before)
-	e.noteGrowth(rec.Encoder.Buf)
+	e.Memory.noteGrowth(rec.Encoder.Buf)
 	if e.State.IndexPending() {
-		e.wakeTimerLoop()
+		e.Wheel.wake()
 	}
 	return lsn
 }

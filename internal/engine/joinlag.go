@@ -15,7 +15,7 @@ func (l *joinLag) excess() int64 { return max(l.bytes-l.allowed, 0) }
 
 // SetJoining says whether a join is making progress. Without one there is no lag, because pushes
 // would wait in vain.
-func (a *admission) SetJoining(joining bool) {
+func (a *Admission) SetJoining(joining bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.lag.counting = joining; !joining {
@@ -26,14 +26,14 @@ func (a *admission) SetJoining(joining bool) {
 
 // forgetJoinLag is for a new leader. No budget has bounded its lag while it followed, and writes
 // would stop until the join had made up for all of it.
-func (a *admission) forgetJoinLag() {
+func (a *Admission) forgetJoinLag() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lag.bytes = 0
 }
 
 // AddJoinLag counts the runs of a flush, or with negative bytes the progress of a join.
-func (a *admission) AddJoinLag(bytes int64) {
+func (a *Admission) AddJoinLag(bytes int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.lag.counting {
@@ -43,7 +43,7 @@ func (a *admission) AddJoinLag(bytes int64) {
 }
 
 // JoinLags reports whether the lag takes a part of the write budget.
-func (a *admission) JoinLags() bool {
+func (a *Admission) JoinLags() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.lag.excess() > 0

@@ -5,56 +5,56 @@ import (
 	"queend/internal/state"
 )
 
-// Local records describe only the segment files of this node. A single node keeps them in the same
-// log as all others. A cluster member keeps them in its storage journal, and their LSNs below are
-// positions in that.
+// Local commits the records that describe only the segment files of this node. A single node keeps them in the same
+// log as all others. A cluster member keeps them in its storage journal, and their LSNs below are positions in that.
+type Local struct{ engine *Engine }
 
-// BeginLocal starts a local record. On a cluster member it does not advance the time, because that
+// Begin starts a local record. On a cluster member it does not advance the time, because that
 // is replicated.
-func (e *Engine) BeginLocal() *state.Record {
-	if e.Replica != nil {
-		return state.NewRecord(e.State.LastTimestamp)
+func (l *Local) Begin() *state.Record {
+	if l.engine.Replica != nil {
+		return state.NewRecord(l.engine.State.LastTimestamp)
 	}
-	return e.Begin()
+	return l.engine.Begin()
 }
 
-// CommitLocal is Commit for a local record. The caller follows it with SyncLocal.
-func (e *Engine) CommitLocal(rec *state.Record) queend.LSN {
-	if e.Replica == nil {
-		return e.Commit(rec)
+// Commit is Commit for a local record. The caller follows it with Sync.
+func (l *Local) Commit(rec *state.Record) queend.LSN {
+	if l.engine.Replica == nil {
+		return l.engine.Commit(rec)
 	}
 	if !rec.Empty() {
-		e.Replica.Journal.Append(e.Log.Last(), rec.Encoder.Buf)
-		e.State.ApplyRecord(rec.Encoder.Buf)
+		l.engine.Replica.Journal.Append(l.engine.Log.Last(), rec.Encoder.Buf)
+		l.engine.State.ApplyRecord(rec.Encoder.Buf)
 	}
-	return e.LastLocal()
+	return l.Last()
 }
 
-// LastLocal returns the LSN of the last record in the log that holds the local ones. During replay
+// Last returns the LSN of the last record in the log that holds the local ones. During replay
 // it is 0.
-func (e *Engine) LastLocal() queend.LSN {
+func (l *Local) Last() queend.LSN {
 	switch {
-	case e.Log == nil:
+	case l.engine.Log == nil:
 		return 0
-	case e.Replica != nil:
-		return e.Replica.Journal.Last()
+	case l.engine.Replica != nil:
+		return l.engine.Replica.Journal.Last()
 	}
-	return e.Log.Last()
+	return l.engine.Log.Last()
 }
 
-// SyncedLocal returns the LSN through which local records would survive a power cut.
-func (e *Engine) SyncedLocal() queend.LSN {
-	if e.Replica != nil {
-		return e.Replica.Journal.Durable()
+// Synced returns the LSN through which local records would survive a power cut.
+func (l *Local) Synced() queend.LSN {
+	if l.engine.Replica != nil {
+		return l.engine.Replica.Journal.Durable()
 	}
-	return e.Log.Stats().Synced
+	return l.engine.Log.Stats().Synced
 }
 
-// SyncLocal makes the local records of a cluster member durable. The log of a single node does that
+// Sync makes the local records of a cluster member durable. The log of a single node does that
 // by itself.
-func (e *Engine) SyncLocal() error {
-	if e.Replica == nil {
+func (l *Local) Sync() error {
+	if l.engine.Replica == nil {
 		return nil
 	}
-	return e.Replica.Journal.Sync()
+	return l.engine.Replica.Journal.Sync()
 }

@@ -99,7 +99,7 @@ type Timings struct {
 
 // Timings does not take the state lock.
 func (e *Engine) Timings() Timings {
-	t := Timings{Jobs: e.taskTimes(), LockWaitTotal: time.Duration(e.waits.total.Load())}
+	t := Timings{Jobs: e.Tasks.times(), LockWaitTotal: time.Duration(e.waits.total.Load())}
 	for i := range t.LockWaits {
 		t.LockWaits[i] = e.waits.counts[i].Load()
 	}

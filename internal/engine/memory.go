@@ -40,8 +40,12 @@ const MemoryRemedy = "delete queues, dead letters, timers, groups, key-value row
 	"(they stay for their dedup and ack windows, and until every group has consumed them), " +
 	"or give the broker more memory"
 
-// memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
-type memoryGate struct {
+// Memory keeps the state from outgrowing the memory. memorymeter.go measures it.
+type Memory struct {
+	engine *Engine
+	state  *state.State
+	Signal chan struct{} // asks for Check
+
 	promised map[trackerKey]promise // under the state lock
 	level    atomic.Int32           // a MemoryLevel
 	used     atomic.Int64
@@ -81,20 +85,19 @@ func (m MemoryStatus) next() MemoryLevel {
 	return MemoryOK
 }
 
-// Memory returns the status of this process. It does not need the lock.
-func (e *Engine) Memory() MemoryStatus {
-	g := &e.memory
+// Status returns the status of this process. It does not need the lock.
+func (mem *Memory) Status() MemoryStatus {
 	return MemoryStatus{
-		Used: g.used.Load(), Budget: g.budget.Load(), Limit: g.limit.Load(), Level: MemoryLevel(g.level.Load()),
+		Used: mem.used.Load(), Budget: mem.budget.Load(), Limit: mem.limit.Load(), Level: MemoryLevel(mem.level.Load()),
 	}
 }
 
-// MemoryLevel returns the level in force. In a cluster that is the highest of the voters, because each must hold the
+// Level returns the level in force. In a cluster that is the highest of the voters, because each must hold the
 // whole state.
-func (e *Engine) MemoryLevel() MemoryLevel {
-	level := MemoryLevel(e.memory.level.Load())
-	if e.Replica != nil {
-		level = max(level, e.Replica.PeerMemory().Level)
+func (mem *Memory) Level() MemoryLevel {
+	level := MemoryLevel(mem.level.Load())
+	if mem.engine.Replica != nil {
+		level = max(level, mem.engine.Replica.PeerMemory().Level)
 	}
 	return min(level, MemoryExhausted)
 }
@@ -110,28 +113,29 @@ func (m MemoryStatus) Tighter(other MemoryStatus) MemoryStatus {
 	return m
 }
 
-// tightestMemory is Memory for the voter with the smallest budget. Only a leader has schedulers, so the size of its
+// tightest is Memory for the voter with the smallest budget. Only a leader has schedulers, so the size of its
 // state counts if that is larger.
-func (e *Engine) tightestMemory() MemoryStatus {
-	own := e.Memory()
-	if e.Replica == nil {
+func (mem *Memory) tightest() MemoryStatus {
+	own := mem.Status()
+	if mem.engine.Replica == nil {
 		return own
 	}
-	m := own.Tighter(e.Replica.PeerMemory())
+	m := own.Tighter(mem.engine.Replica.PeerMemory())
 	m.Used = max(m.Used, own.Used)
 	return m
 }
 
-func (e *Engine) setMemoryUsed(bytes int64) {
-	e.memory.used.Store(bytes)
-	m := e.Memory()
+func (mem *Memory) setUsed(bytes int64) {
+	mem.used.Store(bytes)
+	m := mem.Status()
 	level := m.next()
 	if level == m.Level {
 		return
 	}
-	e.memory.level.Store(int32(level))
+	mem.level.Store(int32(level))
 	severity := [...]slog.Level{slog.LevelInfo, slog.LevelWarn, slog.LevelError, slog.LevelError}[level]
-	e.Config.Log.Log(e.Background, severity, "memory "+level.describe(), "percent", m.Percent(), "stateBytes", m.Used)
+	mem.engine.Config.Log.Log(mem.engine.Tasks.Context, severity, "memory "+level.describe(), "percent", m.Percent(),
+		"stateBytes", m.Used)
 }
 
 // describe continues a sentence whose subject is the memory.
@@ -151,9 +155,9 @@ func (l MemoryLevel) describe() string {
 	return "has room again"
 }
 
-// MemoryWarning describes the level in force, or is empty for MemoryOK.
-func (e *Engine) MemoryWarning() string {
-	own, level := e.Memory(), e.MemoryLevel()
+// Warning describes the level in force, or is empty for MemoryOK.
+func (mem *Memory) Warning() string {
+	own, level := mem.Status(), mem.Level()
 	switch {
 	case level == MemoryOK:
 		return ""
@@ -163,9 +167,9 @@ func (e *Engine) MemoryWarning() string {
 	return fmt.Sprintf("the broker's memory %s (the state takes %d%% of its budget)", level.describe(), own.Percent())
 }
 
-// MemoryAdvice is MemoryWarning with the remedy.
-func (e *Engine) MemoryAdvice() string {
-	if warning := e.MemoryWarning(); warning != "" {
+// Advice is Warning with the remedy.
+func (mem *Memory) Advice() string {
+	if warning := mem.Warning(); warning != "" {
 		return warning + "; " + MemoryRemedy
 	}
 	return ""
@@ -173,29 +177,29 @@ func (e *Engine) MemoryAdvice() string {
 
 // GrowthAllowance returns how many queues, partitions, groups and timers one request may add. It is bounded even while
 // the gate is open, because a request cannot be refused halfway.
-func (e *Engine) GrowthAllowance() int {
-	if e.MemoryLevel() >= MemoryFull {
+func (mem *Memory) GrowthAllowance() int {
+	if mem.Level() >= MemoryFull {
 		return 0
 	}
-	return e.Memory().room()
+	return mem.Status().room()
 }
 
 // CheckGrowth refuses a request that would add more than GrowthAllowance to a queue.
-func (e *Engine) CheckGrowth(queue string, entities int) error {
-	if entities > e.GrowthAllowance() {
-		return e.GrowthRefusal(queue, entities)
+func (mem *Memory) CheckGrowth(queue string, entities int) error {
+	if entities > mem.GrowthAllowance() {
+		return mem.GrowthRefusal(queue, entities)
 	}
 	return nil
 }
 
 // CheckRoomFor refuses at MemoryExhausted what a record adds outside the queues, such as keys. Until then workers may
 // need that to finish their jobs. rec is nil for what is not logged.
-func (e *Engine) CheckRoomFor(what string, rec *state.Record) error {
+func (mem *Memory) CheckRoomFor(what string, rec *state.Record) error {
 	drains := rec != nil && rec.Drains
-	if drains || e.MemoryLevel() < MemoryExhausted {
+	if drains || mem.Level() < MemoryExhausted {
 		return nil
 	}
-	return Refuse(CodeMemoryFull, fmt.Sprintf("there is no room for %s: %s", what, e.MemoryAdvice()))
+	return Refuse(CodeMemoryFull, fmt.Sprintf("there is no room for %s: %s", what, mem.Advice()))
 }
 
 // fewGroups is how many groups a queue may reach at MemoryFull. Positions, seeks and misspelt names make groups too,
@@ -204,21 +208,21 @@ const fewGroups = 8
 
 // CheckNewGroup is CheckGrowth for a group. The first one of a queue is always allowed, because its backlog could not
 // be drained otherwise. The caller holds the lock.
-func (e *Engine) CheckNewGroup(q *state.Queue) error {
-	if len(q.Groups) < fewGroups && e.MemoryLevel() < MemoryExhausted {
+func (mem *Memory) CheckNewGroup(q *state.Queue) error {
+	if len(q.Groups) < fewGroups && mem.Level() < MemoryExhausted {
 		return nil
 	}
 	for _, g := range q.Groups {
 		if g.Popped {
-			return e.CheckGrowth(q.Name, 1)
+			return mem.CheckGrowth(q.Name, 1)
 		}
 	}
 	return nil
 }
 
 // MostGrowth returns the GrowthAllowance of a nearly empty broker.
-func (e *Engine) MostGrowth() int {
-	m := e.Memory()
+func (mem *Memory) MostGrowth() int {
+	m := mem.Status()
 	m.Used = min(m.Used, m.Budget/10)
 	return m.room()
 }
@@ -233,30 +237,30 @@ func (m MemoryStatus) roomBelow(level MemoryLevel) int {
 	return int(max(m.Budget/100*memoryMarks[level]-m.Used, 0) / usualEntityBytes)
 }
 
-// GrowthRefusal is MemoryRefusal for a request of a known size. Clients must not retry one that can never fit.
-func (e *Engine) GrowthRefusal(queue string, entities int) error {
-	most := e.MostGrowth()
+// GrowthRefusal is Refusal for a request of a known size. Clients must not retry one that can never fit.
+func (mem *Memory) GrowthRefusal(queue string, entities int) error {
+	most := mem.MostGrowth()
 	if entities <= most {
-		return e.MemoryRefusal(queue)
+		return mem.Refusal(queue)
 	}
 	const text = "queue %q: the broker's memory lets one request add at most %d partitions or timers; " +
 		"send fewer at once"
 	return Refuse(CodePayloadTooLarge, fmt.Sprintf(text, queue, most))
 }
 
-// MemoryRefusal returns the error for a request that the gate keeps from adding to a queue.
-func (e *Engine) MemoryRefusal(queue string) error {
+// Refusal returns the error for a request that the gate keeps from adding to a queue.
+func (mem *Memory) Refusal(queue string) error {
 	why := "the request adds more partitions or timers than the broker's memory has room for; send fewer at once"
-	if e.MemoryLevel() >= MemoryFull {
-		why = e.MemoryWarning()
+	if mem.Level() >= MemoryFull {
+		why = mem.Warning()
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: %s; %s", queue, why, MemoryRemedy))
 }
 
-// StrainsMemory reports whether so many unpacked partitions are worth flushing or packing early: from MemoryHigh on,
+// IsStrainedBy reports whether so many unpacked partitions are worth flushing or packing early: from MemoryHigh on,
 // if they take a twentieth of the budget.
-func (e *Engine) StrainsMemory(partitions int) bool {
-	m := e.Memory()
+func (mem *Memory) IsStrainedBy(partitions int) bool {
+	m := mem.Status()
 	return m.Level >= MemoryHigh && int64(partitions)*usualEntityBytes >= m.Budget/20
 }
 

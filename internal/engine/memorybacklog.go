@@ -28,32 +28,32 @@ func isScheduled(q *state.Queue, group string) bool {
 
 // AddGroupSet adds an event to a record, and returns the result of CheckGroupSet. After an error the record must be
 // dropped.
-func (e *Engine) AddGroupSet(rec *state.Record, ev *state.GroupSet) error {
+func (mem *Memory) AddGroupSet(rec *state.Record, ev *state.GroupSet) error {
 	rec.Add(ev)
-	return e.CheckGroupSet(ev)
+	return mem.CheckGroupSet(ev)
 }
 
 // CheckGroupSet checks an event that registers, activates or changes a group.
-func (e *Engine) CheckGroupSet(ev *state.GroupSet) error {
-	q := e.State.Queues[ev.Queue]
+func (mem *Memory) CheckGroupSet(ev *state.GroupSet) error {
+	q := mem.state.Queues[ev.Queue]
 	if q == nil || !ev.Popped {
 		return nil
 	}
-	if !q.HasActiveGroup() && e.admitsFirstGroup(q, ev.Name) {
+	if !q.HasActiveGroup() && mem.admitsFirstGroup(q, ev.Name) {
 		return nil
 	}
-	g := ev.Preview(e.State.Queues[ev.Queue])
-	return e.checkGain(q, ev.Name, func(p *state.Partition) bool {
+	g := ev.Preview(mem.state.Queues[ev.Queue])
+	return mem.checkGain(q, ev.Name, func(p *state.Partition) bool {
 		return p.Cursors.Find(g.ID) == nil && p.LastPush >= g.SeedFor(p)
 	})
 }
 
 // CheckSeek checks that a group can be given the messages of all partitions since a time.
-func (e *Engine) CheckSeek(q *state.Queue, group string, since int64) error {
-	return e.checkGain(q, group, func(p *state.Partition) bool { return p.LastPush >= since })
+func (mem *Memory) CheckSeek(q *state.Queue, group string, since int64) error {
+	return mem.checkGain(q, group, func(p *state.Partition) bool { return p.LastPush >= since })
 }
 
-func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Partition) bool) error {
+func (mem *Memory) checkGain(q *state.Queue, group string, gains func(*state.Partition) bool) error {
 	g := q.Groups[group]
 	isNew := g == nil || !g.Popped
 	joinsBacklog := func(p *state.Partition) bool {
@@ -62,28 +62,28 @@ func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Parti
 	}
 	switch {
 	case isScheduled(q, group):
-		return e.checkTracked(q, group, 1, joinsBacklog)
+		return mem.checkTracked(q, group, 1, joinsBacklog)
 	case q.Options.Limited(): // it tracks the unfinished ones already
-		err := e.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
+		err := mem.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
 		if err != nil {
 			return err
 		}
 	}
-	return e.checkReady(q, group, joinsBacklog)
+	return mem.checkReady(q, group, joinsBacklog)
 }
 
 // checkReady checks that a group without a scheduler can be given the backlog of some partitions.
-func (e *Engine) checkReady(q *state.Queue, group string, gains func(*state.Partition) bool) error {
+func (mem *Memory) checkReady(q *state.Queue, group string, gains func(*state.Partition) bool) error {
 	bytes := ReadyBytes
 	if g := q.Groups[group]; g == nil || !g.Popped {
 		bytes += CursorBytes
 	}
-	if e.tightestMemory().Budget == 0 || q.ByName.Len() <= fewTracked {
+	if mem.tightest().Budget == 0 || q.ByName.Len() <= fewTracked {
 		return nil
 	}
-	key, partitions := trackerKey{q.ID, "\x00ready " + group}, e.estimate(q, gains)
-	if entries := partitions * bytes / trackedBytes; entries <= e.roomBesides(key) || partitions <= fewTracked {
-		e.promise(key, entries)
+	key, partitions := trackerKey{q.ID, "\x00ready " + group}, mem.estimate(q, gains)
+	if entries := partitions * bytes / trackedBytes; entries <= mem.roomBesides(key) || partitions <= fewTracked {
+		mem.promise(key, entries)
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to give group %q a "+
@@ -107,7 +107,7 @@ func GroupEntities(q *state.Queue, p *state.Partition) int {
 }
 
 // CheckGroupGone checks the deletion of a group. Without any, a limit counts all retained messages.
-func (e *Engine) CheckGroupGone(g *state.Group) error {
+func (mem *Memory) CheckGroupGone(g *state.Group) error {
 	if !g.Popped || !g.Queue.Options.Limited() {
 		return nil
 	}
@@ -116,25 +116,25 @@ func (e *Engine) CheckGroupGone(g *state.Group) error {
 			return nil
 		}
 	}
-	return e.checkTracked(g.Queue, g.Name, 1, (*state.Partition).Finished)
+	return mem.checkTracked(g.Queue, g.Name, 1, (*state.Partition).Finished)
 }
 
 // CheckNewFlow checks a flow policy for a group.
-func (e *Engine) CheckNewFlow(q *state.Queue, group string) error {
+func (mem *Memory) CheckNewFlow(q *state.Queue, group string) error {
 	if g := q.Groups[group]; g == nil || !g.Popped || isScheduled(q, group) {
-		return e.checkFirstScheduler(q)
+		return mem.checkFirstScheduler(q)
 	}
-	return e.checkTracked(q, group, 1, unfinished)
+	return mem.checkTracked(q, group, 1, unfinished)
 }
 
 // CheckQueueSet checks a change of options.
-func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
-	q, trackers := e.State.Queues[ev.ID], 0
+func (mem *Memory) CheckQueueSet(ev *state.QueueSet) error {
+	q, trackers := mem.state.Queues[ev.ID], 0
 	if q == nil {
 		return nil
 	}
 	if ev.Options.Scheduled() {
-		if err := e.checkFirstScheduler(q); err != nil {
+		if err := mem.checkFirstScheduler(q); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
 	since := state.Never // from when the groups of new labels get messages
 	moves := ev.Namespace != q.Namespace || ev.Task != q.Task
 	if moves {
-		for _, l := range e.newLabelsOf(ev) {
+		for _, l := range mem.engine.newLabelsOf(ev) {
 			if ev.Options.Limited() || ev.Options.Scheduled() || q.Flows[l.Group] != nil {
 				trackers++
 				since = min(since, l.Seed)
@@ -157,7 +157,7 @@ func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
 		}
 	}
 	gains := func(p *state.Partition) bool { return p.LastPush >= since || unfinished(p) }
-	return e.checkTracked(q, changeName(ev), trackers, gains)
+	return mem.checkTracked(q, changeName(ev), trackers, gains)
 }
 
 // changeName stands for a group in the trackerKey of a change of options, so that the promise for a limit and a later
@@ -181,17 +181,17 @@ type promise struct {
 }
 
 // promise notes entries. It keeps an earlier promise that is larger, because the new entries may be among those.
-func (e *Engine) promise(key trackerKey, entries int) {
-	if earlier := e.memory.promised[key]; earlier.until >= e.Now() {
+func (mem *Memory) promise(key trackerKey, entries int) {
+	if earlier := mem.promised[key]; earlier.until >= mem.engine.Now() {
 		entries = max(entries, earlier.entries)
 	}
-	e.memory.promised[key] = promise{entries, e.Now() + 2*memoryWindow}
+	mem.promised[key] = promise{entries, mem.engine.Now() + 2*memoryWindow}
 }
 
-func (e *Engine) promisedBesides(own trackerKey) (entries int) {
-	for key, p := range e.memory.promised {
-		if p.until < e.Now() {
-			delete(e.memory.promised, key)
+func (mem *Memory) promisedBesides(own trackerKey) (entries int) {
+	for key, p := range mem.promised {
+		if p.until < mem.engine.Now() {
+			delete(mem.promised, key)
 		} else if key != own {
 			entries += p.entries
 		}
@@ -200,18 +200,18 @@ func (e *Engine) promisedBesides(own trackerKey) (entries int) {
 }
 
 // roomBesides returns how many entries fit, besides those that are promised to others.
-func (e *Engine) roomBesides(own trackerKey) int {
-	return e.tightestMemory().room()*usualEntityBytes/trackedBytes - e.promisedBesides(own)
+func (mem *Memory) roomBesides(own trackerKey) int {
+	return mem.tightest().room()*usualEntityBytes/trackedBytes - mem.promisedBesides(own)
 }
 
 // trackingRoom is roomBesides with the few entries that are always allowed.
-func (e *Engine) trackingRoom(own trackerKey) int { return max(e.roomBesides(own), fewTracked) }
+func (mem *Memory) trackingRoom(own trackerKey) int { return max(mem.roomBesides(own), fewTracked) }
 
 // estimate counts the partitions with messages that meet a condition, from a sample.
-func (e *Engine) estimate(q *state.Queue, meets func(*state.Partition) bool) (partitions int) {
+func (mem *Memory) estimate(q *state.Queue, meets func(*state.Partition) bool) (partitions int) {
 	for walk, i := q.Walk(), 0; !walk.Done(); i++ {
 		stride := q.ByName.Len()/trackedProbe + 1 + i%2 // uneven, because kinds of partitions may alternate
-		if p := e.State.Partitions.Peek(walk.Next(1)[0]); !p.Empty() && meets(p) {
+		if p := mem.state.Partitions.Peek(walk.Next(1)[0]); !p.Empty() && meets(p) {
 			partitions += stride
 		}
 		walk.Skip(stride - 1)
@@ -220,13 +220,13 @@ func (e *Engine) estimate(q *state.Queue, meets func(*state.Partition) bool) (pa
 }
 
 // checkTracked checks that some partitions can get an entry in each of some trackers.
-func (e *Engine) checkTracked(q *state.Queue, group string, trackers int, gains func(*state.Partition) bool) error {
-	if e.tightestMemory().Budget == 0 || trackers*q.ByName.Len() <= fewTracked {
+func (mem *Memory) checkTracked(q *state.Queue, group string, trackers int, gains func(*state.Partition) bool) error {
+	if mem.tightest().Budget == 0 || trackers*q.ByName.Len() <= fewTracked {
 		return nil
 	}
-	key, partitions := trackerKey{q.ID, group}, e.estimate(q, gains)
-	if trackers*partitions <= e.trackingRoom(key) {
-		e.promise(key, trackers*partitions)
+	key, partitions := trackerKey{q.ID, group}, mem.estimate(q, gains)
+	if trackers*partitions <= mem.trackingRoom(key) {
+		mem.promise(key, trackers*partitions)
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to apply maxMessages, "+

@@ -23,42 +23,42 @@ type deadGrowth struct {
 
 // NoteDeadGrowth counts a dead letter of a queue, or, unless target is 0, a partition that its redrive policy adds to
 // that queue. The caller holds the lock.
-func (e *Engine) NoteDeadGrowth(queue, target queend.QueueID) {
-	if e.MemoryLevel() < MemoryExhausted {
+func (mem *Memory) NoteDeadGrowth(queue, target queend.QueueID) {
+	if mem.Level() < MemoryExhausted {
 		return
 	}
-	if e.memory.dead == nil {
-		e.memory.dead = map[queend.QueueID]deadGrowth{}
+	if mem.dead == nil {
+		mem.dead = map[queend.QueueID]deadGrowth{}
 	}
-	added := e.memory.dead[queue]
+	added := mem.dead[queue]
 	added.entities++
 	if target != 0 {
 		added.target = target
 	}
-	e.memory.dead[queue] = added
+	mem.dead[queue] = added
 }
 
 // HasDeadGrowth reports whether CheckDeadGrowth may refuse any queue. The caller holds the lock.
-func (e *Engine) HasDeadGrowth() bool {
-	if e.memory.dead != nil && e.MemoryLevel() < MemoryExhausted {
-		e.memory.dead = nil
+func (mem *Memory) HasDeadGrowth() bool {
+	if mem.dead != nil && mem.Level() < MemoryExhausted {
+		mem.dead = nil
 	}
-	return e.memory.dead != nil
+	return mem.dead != nil
 }
 
 // CheckDeadGrowth refuses a pop of a queue whose failures are filling the memory. The caller holds the lock, and has
 // called HasDeadGrowth.
-func (e *Engine) CheckDeadGrowth(q *state.Queue) error {
-	added := e.memory.dead[q.ID]
+func (mem *Memory) CheckDeadGrowth(q *state.Queue) error {
+	added := mem.dead[q.ID]
 	entities := q.DeadLetters.Len()
-	target := e.State.Queues[added.target]
+	target := mem.state.Queues[added.target]
 	if target != nil {
 		entities += target.ByName.Len()
 	}
-	m := e.Memory()
+	m := mem.Status()
 	many := int(m.Used / deadShare / deadEntityBytes)
 	// Many queues with few dead letters each must not pass the limit together.
-	together := m.Percent() >= 100 && len(e.State.DeadLetters) >= many
+	together := m.Percent() >= 100 && len(mem.state.DeadLetters) >= many
 	matters := entities >= many || together
 	if min(added.entities, entities) < deadTolerance || !matters {
 		return nil

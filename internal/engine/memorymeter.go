@@ -29,7 +29,7 @@ type growth struct {
 
 	rises     int64 // the sum of the rises of those
 	uncounted int   // bytes of records
-	signalled int64 // the count when MemorySignal was last notified
+	signalled int64 // the count when Memory.Signal was last notified
 }
 
 // gauge is a number as of the last count.
@@ -55,16 +55,16 @@ func (g *growth) count(s *state.State) int64 {
 
 // noteGrowth starts a check early, because clients can fill a small memory within its interval. The caller holds
 // the lock.
-func (e *Engine) noteGrowth(record []byte) {
-	g := &e.memory.growth
+func (mem *Memory) noteGrowth(record []byte) {
+	g := &mem.growth
 	g.uncounted += len(record)
 	if g.uncounted < bytesPerCount {
 		return
 	}
 	g.uncounted = 0
-	if added := g.count(e.State); added-g.signalled >= entitiesPerCheck {
+	if added := g.count(mem.state); added-g.signalled >= entitiesPerCheck {
 		g.signalled = added
-		Notify(e.MemorySignal)
+		Notify(mem.Signal)
 	}
 }
 
@@ -127,49 +127,49 @@ type MemoryUse struct {
 	Owed int64
 }
 
-// CheckMemory measures the state and sets the level. It calls known under the state lock.
-func (e *Engine) CheckMemory(known func() MemoryUse) {
-	limit := e.Config.MemoryBytes
-	if limit <= 0 || e.Config.MeasureHeap == nil {
+// Check measures the state and sets the level. It calls known under the state lock.
+func (mem *Memory) Check(known func() MemoryUse) {
+	limit := mem.engine.Config.MemoryBytes
+	if limit <= 0 || mem.engine.Config.MeasureHeap == nil {
 		return
 	}
-	if e.Config.CurrentMemoryBytes != nil {
-		limit = e.Config.CurrentMemoryBytes()
+	if mem.engine.Config.CurrentMemoryBytes != nil {
+		limit = mem.engine.Config.CurrentMemoryBytes()
 	}
-	e.memory.limit.Store(limit)
-	m := &e.memory.meter
+	mem.limit.Store(limit)
+	m := &mem.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	measure := func(collect bool) (s memorySample, collections uint64) {
-		live, collections := e.Config.MeasureHeap(collect)
+		live, collections := mem.engine.Config.MeasureHeap(collect)
 		var use MemoryUse
-		e.LockedFor(TaskMemoryCheck, func() {
+		mem.engine.LockedFor(TaskMemoryCheck, func() {
 			use = known()
-			use.Counted += e.State.Rows.Bytes
-			s.added = e.memory.growth.count(e.State)
+			use.Counted += mem.state.Rows.Bytes
+			s.added = mem.growth.count(mem.state)
 		})
-		s.at = e.Config.Now()
+		s.at = mem.engine.Config.Now()
 		held := use.Cached + use.Counted
 		s.bytes = max(live-min(held, m.held), 0) // the collection was at some time between the two checks
 		m.held, m.known = held, use.Counted+use.Owed
 		// An operator may have set bounds that are never reached.
-		e.memory.budget.Store(max(limit-use.CacheBound, limit/2))
+		mem.budget.Store(max(limit-use.CacheBound, limit/2))
 		return s, collections
 	}
 	s, collections := measure(false)
 	isNew := len(m.samples) > 0 && collections != m.collections
 	switch {
 	case isNew:
-	case m.needsCollection(e.Memory(), s):
+	case m.needsCollection(mem.Status(), s):
 		began := s.at
 		s, collections = measure(true)
 		m.collectTime = s.at - began
 	case len(m.samples) == 0:
 		s.added = 0 // it is from some time during the start, so any entity may be newer
 	default:
-		e.setMemoryUsed(m.measured + m.known)
+		mem.setUsed(m.measured + m.known)
 		return
 	}
 	m.collections, m.measured = collections, m.add(s)
-	e.setMemoryUsed(m.measured + m.known)
+	mem.setUsed(m.measured + m.known)
 }

@@ -19,9 +19,9 @@ func (p *reservePace) charge(entities int, now int64) {
 	*p = reservePace(max(int64(*p), now-recheckAfter) + int64(entities)*reserveInterval)
 }
 
-// ReportedMemory returns the status that this member reports to the others. It does not need the lock.
-func (e *Engine) ReportedMemory() MemoryStatus {
-	m := e.Memory()
+// Reported returns the status that this member reports to the others. It does not need the lock.
+func (mem *Memory) Reported() MemoryStatus {
+	m := mem.Status()
 	if m.Percent() >= memoryMarks[memorySpent] {
 		m.Level = memorySpent
 	}
@@ -30,44 +30,44 @@ func (e *Engine) ReportedMemory() MemoryStatus {
 
 // AllowanceFor is GrowthAllowance for a record. One that drains a queue may go beyond MemoryFull, and its planner then
 // calls ChargeReserve. The caller holds the lock.
-func (e *Engine) AllowanceFor(rec *state.Record) int {
+func (mem *Memory) AllowanceFor(rec *state.Record) int {
 	if !rec.Drains {
-		return e.GrowthAllowance()
+		return mem.GrowthAllowance()
 	}
-	peerSpent := e.Replica != nil && e.Replica.PeerMemory().Level >= memorySpent
-	tooSoon := e.MemoryLevel() == MemoryExhausted && !e.memory.workers.allows(e.Now())
+	peerSpent := mem.engine.Replica != nil && mem.engine.Replica.PeerMemory().Level >= memorySpent
+	tooSoon := mem.Level() == MemoryExhausted && !mem.workers.allows(mem.engine.Now())
 	if peerSpent || tooSoon {
 		return 0
 	}
-	tightest := e.tightestMemory() // its reserve counts as unused, because that member reports when it is spent
+	tightest := mem.tightest() // its reserve counts as unused, because that member reports when it is spent
 	tightest.Used = min(tightest.Used, tightest.Budget/100*memoryMarks[MemoryExhausted])
-	return min(e.Memory().roomBelow(memorySpent), tightest.roomBelow(memorySpent))
+	return min(mem.Status().roomBelow(memorySpent), tightest.roomBelow(memorySpent))
 }
 
 // CheckReserve refuses to add a little to a job that is under way, such as its progress or a cancel, only once the
 // reserve is spent. The caller holds the lock.
-func (e *Engine) CheckReserve(queue string) error {
-	peerSpent := e.Replica != nil && e.Replica.PeerMemory().Level >= memorySpent
-	if peerSpent || e.ReportedMemory().Level >= memorySpent {
-		return e.MemoryRefusal(queue)
+func (mem *Memory) CheckReserve(queue string) error {
+	peerSpent := mem.engine.Replica != nil && mem.engine.Replica.PeerMemory().Level >= memorySpent
+	if peerSpent || mem.Reported().Level >= memorySpent {
+		return mem.Refusal(queue)
 	}
 	return nil
 }
 
 // ChargeReserve counts the partitions and timers that a worker has added. The caller holds the lock.
-func (e *Engine) ChargeReserve(entities int) {
-	if e.MemoryLevel() == MemoryExhausted {
-		e.memory.workers.charge(entities, e.Now())
+func (mem *Memory) ChargeReserve(entities int) {
+	if mem.Level() == MemoryExhausted {
+		mem.workers.charge(entities, mem.engine.Now())
 	}
 }
 
 // TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. The caller holds the
 // lock.
-func (e *Engine) TakeReserve(partitions int) bool {
-	now := e.Now()
-	if !e.memory.background.allows(now) {
+func (mem *Memory) TakeReserve(partitions int) bool {
+	now := mem.engine.Now()
+	if !mem.background.allows(now) {
 		return false
 	}
-	e.memory.background.charge(partitions, now)
+	mem.background.charge(partitions, now)
 	return true
 }

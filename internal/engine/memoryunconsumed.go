@@ -17,25 +17,25 @@ type awaitingQueues struct {
 	until  int64
 }
 
-func (e *Engine) keptRoom() int {
+func (mem *Memory) keptRoom() int {
 	percent := memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]
-	return int(e.tightestMemory().Budget / 100 * percent / trackedBytes)
+	return int(mem.tightest().Budget / 100 * percent / trackedBytes)
 }
 
 // unconsumedRoom is how many partitions a queue may have until its first group comes.
-func (e *Engine) unconsumedRoom(q *state.Queue) int {
-	cache := &e.memory.awaiting
-	if now := e.Now(); now >= cache.until || !slices.Contains(cache.queues, q.ID) {
+func (mem *Memory) unconsumedRoom(q *state.Queue) int {
+	cache := &mem.awaiting
+	if now := mem.engine.Now(); now >= cache.until || !slices.Contains(cache.queues, q.ID) {
 		*cache = awaitingQueues{until: now + state.Second}
-		for _, other := range e.State.Queues {
+		for _, other := range mem.state.Queues {
 			if AwaitsScheduler(other) {
 				cache.queues = append(cache.queues, other.ID)
 			}
 		}
 	}
-	room := e.keptRoom()
+	room := mem.keptRoom()
 	for _, id := range cache.queues {
-		if other := e.State.Queues[id]; other != q && AwaitsScheduler(other) {
+		if other := mem.state.Queues[id]; other != q && AwaitsScheduler(other) {
 			room -= other.Busy()
 		}
 	}
@@ -43,25 +43,25 @@ func (e *Engine) unconsumedRoom(q *state.Queue) int {
 }
 
 // fitsUnconsumed reports whether a queue may have so many partitions, while the same request adds some elsewhere.
-func (e *Engine) fitsUnconsumed(q *state.Queue, partitions, elsewhere int) bool {
-	if e.tightestMemory().Budget == 0 {
+func (mem *Memory) fitsUnconsumed(q *state.Queue, partitions, elsewhere int) bool {
+	if mem.tightest().Budget == 0 {
 		return true
 	}
-	return partitions+elsewhere <= e.unconsumedRoom(q) || partitions <= fewTracked
+	return partitions+elsewhere <= mem.unconsumedRoom(q) || partitions <= fewTracked
 }
 
 // admitsFirstGroup reports whether the first group of a queue may use the kept room, also beyond MemoryExhausted.
-func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
-	key, m := trackerKey{q.ID, group}, e.tightestMemory()
+func (mem *Memory) admitsFirstGroup(q *state.Queue, group string) bool {
+	key, m := trackerKey{q.ID, group}, mem.tightest()
 	if !isScheduled(q, group) || q.Busy() <= fewTracked || m.Budget == 0 {
 		return true // a limit tracks the partitions already
 	}
 	ceiling := max(m.Budget, m.Limit/4*3) // the caches of a small broker have room to spare
-	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
-	if q.Busy() > e.keptRoom() || m.Used+needed > ceiling {
+	needed := int64(q.Busy()+mem.promisedBesides(key)) * trackedBytes
+	if q.Busy() > mem.keptRoom() || m.Used+needed > ceiling {
 		return false
 	}
-	e.promise(key, q.Busy())
+	mem.promise(key, q.Busy())
 	return true
 }
 
@@ -75,31 +75,31 @@ func AwaitsScheduler(q *state.Queue) bool {
 }
 
 // CheckUnconsumed refuses the new partitions of a request, by queue, if a first consumer would have no memory for them.
-func (e *Engine) CheckUnconsumed(added map[*state.Queue]int) error {
+func (mem *Memory) CheckUnconsumed(added map[*state.Queue]int) error {
 	all := 0
 	for _, partitions := range added {
 		all += partitions
 	}
 	for q, partitions := range added {
-		if AwaitsScheduler(q) && !e.fitsUnconsumed(q, q.Busy()+partitions, all-partitions) {
+		if AwaitsScheduler(q) && !mem.fitsUnconsumed(q, q.Busy()+partitions, all-partitions) {
 			return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to "+
 				"schedule only %d of its partitions; start a consumer, or give the broker more memory",
-				q.Name, max(e.unconsumedRoom(q)-(all-partitions), fewTracked)))
+				q.Name, max(mem.unconsumedRoom(q)-(all-partitions), fewTracked)))
 		}
 	}
 	return nil
 }
 
 // checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
-func (e *Engine) checkFirstScheduler(q *state.Queue) error {
+func (mem *Memory) checkFirstScheduler(q *state.Queue) error {
 	if q.HasActiveGroup() || AwaitsScheduler(q) {
 		return nil
 	}
-	if e.fitsUnconsumed(q, q.Busy(), 0) {
-		e.memory.awaiting = awaitingQueues{} // the next check must count this queue
+	if mem.fitsUnconsumed(q, q.Busy(), 0) {
+		mem.awaiting = awaitingQueues{} // the next check must count this queue
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer and %d partitions, and the broker's memory "+
 		"has room to schedule only %d for its first one; start a consumer before you turn on priorities, parallel "+
-		"delivery or a flow policy", q.Name, q.Busy(), e.unconsumedRoom(q)))
+		"delivery or a flow policy", q.Name, q.Busy(), mem.unconsumedRoom(q)))
 }

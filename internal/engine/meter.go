@@ -87,16 +87,16 @@ var jobLabels = func() (all [taskCount]context.Context) {
 	return all
 }()
 
-// taskTimes returns the times of the tasks that this broker has.
-func (e *Engine) taskTimes() (all []TaskTimes) {
+// times returns the times of the tasks that this broker has.
+func (ts *Tasks) times() (all []TaskTimes) {
 	for j := TaskFlush; j < taskCount; j++ {
 		// Of another task.
 		isStep := j == TaskCleanup || j == TaskDiskCheck || j == TaskObjectCleanup || j == TaskObjectCache
-		needsCluster := j >= TaskReplica && e.Replica == nil
+		needsCluster := j >= TaskReplica && ts.engine.Replica == nil
 		if isStep || needsCluster {
 			continue
 		}
-		times := e.Meters.count(j, running, 0)
+		times := ts.engine.Meters.count(j, running, 0)
 		times.Name = taskNames[j]
 		all = append(all, times)
 	}

@@ -30,7 +30,7 @@ func busyJobs(e *Engine) []TaskTimes {
 func TestAJobIsChargedOnlyForItsOwnTime(t *testing.T) {
 	e, pass := meteredEngine(t)
 	pass(1)
-	assert.NilError(t, e.RunOnce(Task{Kind: TaskMerge, Run: func() error {
+	assert.NilError(t, e.Tasks.RunOnce(Task{Kind: TaskMerge, Run: func() error {
 		pass(2)
 		e.Meters.Rest(TaskMerge, func() { pass(4) })
 		e.LockedFor(TaskMerge, func() {
@@ -77,9 +77,9 @@ func TestTheWaitOfARequestFallsIntoItsBucket(t *testing.T) {
 
 func TestATaskRunsUnderItsProfileLabel(t *testing.T) {
 	e, _ := meteredEngine(t)
-	defer e.StopBackground()
+	defer e.Tasks.Stop()
 	wake := make(chan struct{})
-	e.Start(Task{Kind: TaskRedrive, Every: time.Hour, Wake: wake, Run: func() error { return nil }})
+	e.Tasks.Start(Task{Kind: TaskRedrive, Every: time.Hour, Wake: wake, Run: func() error { return nil }})
 	wake <- struct{}{}
 	var stacks strings.Builder
 	assert.NilError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))

@@ -14,7 +14,7 @@ const packAhead = 1500 * state.Millisecond
 func (e *Engine) Pack() {
 	e.LockedFor(TaskPack, func() {
 		at := e.Now()
-		if e.StrainsMemory(e.State.Partitions.Len() - e.State.Partitions.Packed()) {
+		if e.Memory.IsStrainedBy(e.State.Partitions.Len() - e.State.Partitions.Packed()) {
 			at += packAhead
 		}
 		e.State.Pack(at, func() { e.Unlocked(runtime.Gosched) })

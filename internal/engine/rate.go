@@ -25,9 +25,11 @@ const (
 	rateEphemeral                 // Config.Ephemeral.Rate
 )
 
-// rates has a token bucket for each tenant and kind of call. Its lock is never held while another one
+// Rates has a token bucket for each tenant and kind of call. Its lock is never held while another one
 // is taken.
-type rates struct {
+type Rates struct {
+	engine *Engine
+
 	mu      sync.Mutex
 	buckets map[bucketKey]*rate.Limiter
 	pruneAt int // the number of buckets at which the full ones are forgotten
@@ -39,9 +41,9 @@ type bucketKey struct {
 }
 
 // Allow counts a call, and returns a *Rejection if the tenant is over its rate.
-func (e *Engine) Allow(tenant queend.ID, kind RateKind) error {
-	limit := [...]Rate{e.Config.KVReadRate, e.Config.KVWriteRate, e.Config.KVTxnWriteRate}[kind]
-	if limit.PerSecond == 0 || e.rates.take(bucketKey{tenant, kind}, limit, time.UnixMicro(e.Config.Now()), 1) {
+func (r *Rates) Allow(tenant queend.ID, kind RateKind) error {
+	limit := [...]Rate{r.engine.Config.KVReadRate, r.engine.Config.KVWriteRate, r.engine.Config.KVTxnWriteRate}[kind]
+	if limit.PerSecond == 0 || r.take(bucketKey{tenant, kind}, limit, time.UnixMicro(r.engine.Config.Now()), 1) {
 		return nil
 	}
 	return Reject(CodeRateLimited, string(CodeRateLimited), "the tenant may make %d such calls a second", limit.PerSecond)
@@ -49,12 +51,12 @@ func (e *Engine) Allow(tenant queend.ID, kind RateKind) error {
 
 // AllowEphemeral counts the messages of a push to an ephemeral queue, unless the tenant is over its rate. A push of
 // more than the burst needs a full bucket.
-func (e *Engine) AllowEphemeral(tenant queend.ID, messages int) bool {
-	limit := e.Config.Ephemeral.Rate
-	return limit.PerSecond == 0 || e.rates.take(bucketKey{tenant, rateEphemeral}, limit, time.UnixMicro(e.Config.Now()), messages)
+func (r *Rates) AllowEphemeral(tenant queend.ID, messages int) bool {
+	limit := r.engine.Config.Ephemeral.Rate
+	return limit.PerSecond == 0 || r.take(bucketKey{tenant, rateEphemeral}, limit, time.UnixMicro(r.engine.Config.Now()), messages)
 }
 
-func (r *rates) take(key bucketKey, limit Rate, now time.Time, n int) bool {
+func (r *Rates) take(key bucketKey, limit Rate, now time.Time, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	bucket := r.buckets[key]
@@ -70,7 +72,7 @@ func (r *rates) take(key bucketKey, limit Rate, now time.Time, n int) bool {
 }
 
 // prune forgets the buckets that are full, because a new one behaves the same.
-func (r *rates) prune(now time.Time) {
+func (r *Rates) prune(now time.Time) {
 	kept := map[bucketKey]*rate.Limiter{}
 	for key, bucket := range r.buckets {
 		if bucket.TokensAt(now) < float64(bucket.Burst()) {

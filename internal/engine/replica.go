@@ -69,10 +69,10 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 	}
 	e.NoteApplied(lsn)
 	e.notePeriod(before)
-	e.noteGrowth(rec)
+	e.Memory.noteGrowth(rec)
 	e.CatchUp()
 	if e.State.IndexPending() {
-		e.wakeTimerLoop()
+		e.Wheel.wake()
 	}
 	return nil
 }
@@ -106,17 +106,17 @@ func (e *Engine) NoteApplied(lsn queend.LSN) {
 // caller holds the lock.
 func (e *Engine) Lead() {
 	r := e.Replica
-	e.clock.set(r.appliedAt, e.State.LastTimestamp)
+	e.Clock.set(r.appliedAt, e.State.LastTimestamp)
 	e.Admission.forgetJoinLag()
 	r.leading.Store(true)
-	e.wakeTimerLoop()
+	e.Wheel.wake()
 }
 
 // StepClock moves the steady clock forward, by time that has passed since the last leader ran.
 // The caller holds the lock.
 func (e *Engine) StepClock(microseconds int64) {
-	e.clock.lead.Add(microseconds)
-	e.wakeTimerLoop()
+	e.Clock.lead.Add(microseconds)
+	e.Wheel.wake()
 }
 
 // CommitWithTime is Commit for a decision that rests on the time, such as that a lease has expired.

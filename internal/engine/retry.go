@@ -19,21 +19,21 @@ var pauses = [taskCount]struct{ first, longest int64 }{
 }
 
 // Pausing reports whether a task has failed, and it is too early for its next attempt.
-func (e *Engine) Pausing(j TaskKind) bool {
-	last := e.Tasks.outcome(j)
-	return last.pause > 0 && e.Config.Now() < last.at+last.pause
+func (ts *Tasks) Pausing(j TaskKind) bool {
+	last := ts.outcome(j)
+	return last.pause > 0 && ts.engine.Config.Now() < last.at+last.pause
 }
 
 // Attempt runs work and reports its outcome, unless the task is pausing. While the broker closes, an error is no
 // failure.
-func (e *Engine) Attempt(j TaskKind, work func() error) error {
-	if e.Pausing(j) {
+func (ts *Tasks) Attempt(j TaskKind, work func() error) error {
+	if ts.Pausing(j) {
 		return nil
 	}
 	err := work()
-	if err != nil && e.Stopping() {
+	if err != nil && ts.Stopping() {
 		err = ErrStopped
 	}
-	e.Report(j, err)
+	ts.Report(j, err)
 	return err
 }

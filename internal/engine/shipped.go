@@ -39,7 +39,7 @@ func (e *Engine) MayDrop(covered queend.LSN, bytesThrough func(queend.LSN) int64
 		return covered
 	}
 	kept := bytesThrough(covered) - bytesThrough(through)
-	if kept > maxUnshippedBytes || kept > minUnshippedBytes && e.DiskRoom() < unshippedRoom {
+	if kept > maxUnshippedBytes || kept > minUnshippedBytes && e.Disk.Room() < unshippedRoom {
 		return covered
 	}
 	return through

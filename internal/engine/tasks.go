@@ -86,9 +86,14 @@ type TaskStatus struct {
 	Error    string // the error of the last attempt; "" if it succeeded
 }
 
-// Tasks holds the status of every task. Its lock is never held while another
+// Tasks runs the background tasks, and holds their status. Its lock is never held while another
 // one is taken.
 type Tasks struct {
+	engine  *Engine
+	Context context.Context // ends with Stop
+	cancel  context.CancelFunc
+	done    sync.WaitGroup
+
 	bucket bool // never changes
 	mu     sync.Mutex
 	last   [taskCount]outcome
@@ -101,52 +106,51 @@ type outcome struct {
 	failures  uint64 // since the start
 }
 
-func (t *Tasks) outcome(j TaskKind) outcome {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.last[j]
+func (ts *Tasks) outcome(j TaskKind) outcome {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.last[j]
 }
 
 // Report records the outcome of one attempt at a task. Work that was
 // interrupted by Close or the loss of the lead neither failed nor succeeded.
-func (e *Engine) Report(j TaskKind, err error) {
+func (ts *Tasks) Report(j TaskKind, err error) {
 	if errors.Is(err, ErrStopped) || errors.Is(err, ErrRetired) {
 		return
 	}
-	t := &e.Tasks
-	t.mu.Lock()
-	before := t.last[j]
-	t.last[j] = outcome{failures: before.failures}
+	ts.mu.Lock()
+	before := ts.last[j]
+	ts.last[j] = outcome{failures: before.failures}
 	if err != nil {
 		pause := min(max(2*before.pause, pauses[j].first), pauses[j].longest)
-		t.last[j] = outcome{err, e.Config.Now(), pause, before.failures + 1}
+		ts.last[j] = outcome{err, ts.engine.Config.Now(), pause, before.failures + 1}
 	}
-	t.mu.Unlock()
+	ts.mu.Unlock()
 	switch {
 	case err != nil:
-		e.Config.Log.Error("storage: "+taskNames[j]+" failed and will be tried again", "error", err)
+		ts.engine.Config.Log.Error("storage: "+taskNames[j]+" failed and will be tried again", "error", err)
 	case before.err != nil:
-		e.Config.Log.Info("storage: " + taskNames[j] + " works again")
+		ts.engine.Config.Log.Info("storage: " + taskNames[j] + " works again")
 	}
 }
 
 // LogFailure logs an error, unless its only cause is that the member has lost the lead.
-func (e *Engine) LogFailure(level slog.Level, text string, err error, args ...any) {
+func (ts *Tasks) LogFailure(level slog.Level, text string, err error, args ...any) {
 	if !errors.Is(err, ErrRetired) {
-		e.Config.Log.Log(context.Background(), level, text, append(args, "error", err)...)
+		ts.engine.Config.Log.Log(context.Background(), level, text, append(args, "error", err)...)
 	}
 }
 
 // Failing reports whether the last attempt at a task failed.
-func (t *Tasks) Failing(j TaskKind) bool { return t.outcome(j).err != nil }
+func (ts *Tasks) Failing(j TaskKind) bool { return ts.outcome(j).err != nil }
 
 // TaskFailure names a task whose last attempt has failed. The zero value means that there is none.
 type TaskFailure struct{ Kind, Error string }
 
 // FirstFailure returns the first of some tasks whose last attempt failed.
-func (t *Tasks) FirstFailure(jobs ...TaskKind) TaskFailure {
+func (ts *Tasks) FirstFailure(jobs ...TaskKind) TaskFailure {
 	for _, j := range jobs {
-		if err := t.outcome(j).err; err != nil {
+		if err := ts.outcome(j).err; err != nil {
 			return TaskFailure{taskNames[j], err.Error()}
 		}
 	}
@@ -154,21 +158,21 @@ func (t *Tasks) FirstFailure(jobs ...TaskKind) TaskFailure {
 }
 
 // Recall takes over the failure of an earlier broker, so that the task is tried again soon.
-func (t *Tasks) Recall(f TaskFailure, now int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (ts *Tasks) Recall(f TaskFailure, now int64) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
 	j := slices.Index(taskNames[:], f.Kind)
-	t.last[j] = outcome{errors.New(f.Error), now, pauses[j].first, t.last[j].failures}
+	ts.last[j] = outcome{errors.New(f.Error), now, pauses[j].first, ts.last[j].failures}
 }
 
 // Statuses lists the tasks of Health, even if they never failed. Those from TaskBackupLog on exist only with a bucket.
-func (t *Tasks) Statuses() []TaskStatus {
+func (ts *Tasks) Statuses() []TaskStatus {
 	all := make([]TaskStatus, TaskWheel)
-	if !t.bucket {
+	if !ts.bucket {
 		all = all[:TaskBackupLog]
 	}
 	for j := range TaskKind(len(all)) {
-		all[j] = TaskStatus{Name: taskNames[j], Error: t.FirstFailure(j).Error, Failures: t.outcome(j).failures}
+		all[j] = TaskStatus{Name: taskNames[j], Error: ts.FirstFailure(j).Error, Failures: ts.outcome(j).failures}
 	}
 	return all[TaskFlush:]
 }

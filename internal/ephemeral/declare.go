@@ -74,7 +74,7 @@ func (svc *Service) Configure(ctx context.Context, tenant queend.ID, name string
 	defer svc.wakeLines(key) // their window may have changed (E14)
 	return svc.change(ctx, func(w *kv.Writer) error {
 		w.Set(declarationKey(tenant, name), kv.Sealed{Value: string(value)}, state.Never)
-		return svc.engine.DiskRefusal()
+		return svc.engine.Disk.Refusal()
 	}, func() error { return svc.applyDeclaration(key, options) })
 }
 

@@ -69,7 +69,7 @@ func (svc *Service) push(tenant queend.ID, key string, b *batch) error {
 	if err := svc.admit(q, key, b); err != nil {
 		return err
 	}
-	if !svc.engine.AllowEphemeral(tenant, len(b.messages)) { // last, so that a refused push uses none of the rate
+	if !svc.engine.Rates.AllowEphemeral(tenant, len(b.messages)) { // last, so that a refused push uses none of the rate
 		return engine.Refuse(engine.CodeRateLimited,
 			fmt.Sprintf("the tenant may push %d ephemeral messages a second", svc.limits.Rate.PerSecond))
 	}
@@ -128,7 +128,7 @@ func (svc *Service) admit(q *queue, key string, b *batch) error {
 	if cost > 0 && !svc.fits(cost, forPushes) {
 		return svc.errNoMemory()
 	}
-	if err := svc.engine.CheckRoomFor("ephemeral messages", nil); err != nil && cost > 0 {
+	if err := svc.engine.Memory.CheckRoomFor("ephemeral messages", nil); err != nil && cost > 0 {
 		return err
 	}
 	if isNew {

@@ -125,7 +125,7 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 			pace.step(1 + len(row.Groups))
 		}
 		report.Now, report.PopMaintenance, report.PushMaintenance = pace.now, svc.state.PopMaintenance, svc.state.Maintenance
-		report.MemoryWarning = svc.engine.MemoryAdvice()
+		report.MemoryWarning = svc.engine.Memory.Advice()
 	})
 	rows := page.rows()
 	report.Queues = rows[min(offset, len(rows)):]

@@ -181,7 +181,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.state.PopMaintenance, svc.state.Maintenance
-		e.memoryWarning, e.memoryFull = svc.engine.MemoryWarning(), svc.engine.MemoryLevel() >= engine.MemoryFull
+		e.memoryWarning, e.memoryFull = svc.engine.Memory.Warning(), svc.engine.Memory.Level() >= engine.MemoryFull
 		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
 		e.limits = v.limitsOf(g)
 		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)

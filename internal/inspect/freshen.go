@@ -106,7 +106,7 @@ func (svc *Service) measureLeftovers() {
 	queues := r.background
 	r.background, r.running = nil, queues != nil
 	r.mu.Unlock()
-	for i := 0; i < len(queues) && !svc.engine.Stopping(); i++ {
+	for i := 0; i < len(queues) && !svc.engine.Tasks.Stopping(); i++ {
 		var current bool // a report may have measured it meanwhile
 		svc.engine.LockedFor(engine.TaskGauges, func() {
 			current = svc.holds(svc.measured[queues[i].ID], queues[i], svc.engine.Now())

@@ -116,7 +116,7 @@ func (svc *Service) RefreshGauges() {
 	}
 	_, outdated := svc.sortOut(engine.TaskGauges)
 	for _, o := range outdated {
-		if o.rested && !svc.engine.Stopping() {
+		if o.rested && !svc.engine.Tasks.Stopping() {
 			svc.measureInBackground(o.queue)
 		}
 	}
@@ -124,7 +124,8 @@ func (svc *Service) RefreshGauges() {
 
 func (svc *Service) measureInBackground(q *state.Queue) {
 	if _, err := svc.measure(engine.TaskGauges, q, new(int64(math.MaxInt64))); err != nil {
-		svc.engine.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue", q.Name)
+		svc.engine.Tasks.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue",
+			q.Name)
 	}
 }
 

@@ -35,11 +35,11 @@ func (h *Health) Degraded() bool {
 
 // Health does not wait for the log.
 func (svc *Telemetry) Health() Health {
-	full, percent := svc.engine.DiskFull()
+	full, percent := svc.engine.Disk.Full()
 	h := Health{
 		Writable: svc.engine.Log.Err() == nil, LogWriter: svc.engine.Log.Writer().String(), Encryption: "off", Jobs: svc.engine.Tasks.Statuses(),
-		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.ObjectReads().Lost,
-		Memory: svc.engine.Memory(), MemoryWarning: svc.engine.MemoryAdvice(),
+		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.Objects.Reads().Lost,
+		Memory: svc.engine.Memory.Status(), MemoryWarning: svc.engine.Memory.Advice(),
 	}
 	svc.engine.Locked(func() { h.Held = svc.state.Held() })
 	if h.Undecryptable = svc.engine.Keys.Undecryptable.Load(); h.Undecryptable > 0 {

@@ -25,7 +25,7 @@ func (svc *Service) SampleBacklogs() {
 		}
 	})
 	slices.SortFunc(queues, state.CompareQueues)
-	for i := 0; i < len(queues) && !svc.engine.Stopping(); i++ {
+	for i := 0; i < len(queues) && !svc.engine.Tasks.Stopping(); i++ {
 		svc.sampleBacklog(queues[i])
 	}
 }
@@ -55,7 +55,8 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	for _, g := range groups {
 		var lag int64
 		if _, err := svc.walk(ctx, g, "", skipFinished, func(s *standing, _ int64) { lag += s.lag }); err != nil {
-			svc.engine.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue", q.Name)
+			svc.engine.Tasks.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue",
+				q.Name)
 			return
 		}
 		backlog = max(backlog, lag)

@@ -182,7 +182,7 @@ func (svc *Service) judge(
 		s.lasting = s.running && now >= s.lastingFrom()
 	}
 	s.applyLimits(g, now)
-	if s.state == Ready && svc.store.Unavailable(p, nextRead(s, g)) {
+	if s.state == Ready && svc.store.Objects.Unavailable(p, nextRead(s, g)) {
 		s.state = Unavailable
 	}
 	s.applyPriorities(g, now)

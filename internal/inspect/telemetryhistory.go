@@ -21,7 +21,7 @@ const historyBytes = 1 << 20
 // minute if end is set or the flush interval is under a minute. It does nothing while the disk is
 // full.
 func (svc *Telemetry) SaveHistory(end bool) {
-	if svc.engine.DiskIsFull() {
+	if svc.engine.Disk.IsFull() {
 		return
 	}
 	var points []traffic.QueuePoint
@@ -68,7 +68,7 @@ func (svc *Telemetry) InitHistory() {
 		})
 	})
 	if err != nil {
-		svc.engine.Report(engine.TaskHistory, err)
+		svc.engine.Tasks.Report(engine.TaskHistory, err)
 		from = now
 	}
 	svc.traffic.CompleteFrom = from
@@ -131,7 +131,8 @@ func (svc *Telemetry) historyPartition() *state.Partition {
 func (svc *Telemetry) MaintainHistory() {
 	svc.SaveHistory(false)
 	if svc.engine.Tasks.Failing(engine.TaskHistory) {
-		from := svc.engine.Config.Now() + svc.engine.ClockLead() - traffic.MinutesKept*state.Minute
-		svc.engine.Report(engine.TaskHistory, svc.readHistory(engine.TaskHistory, from, func([]traffic.QueuePoint) {}))
+		from := svc.engine.Config.Now() + svc.engine.Clock.Lead() - traffic.MinutesKept*state.Minute
+		svc.engine.Tasks.Report(engine.TaskHistory,
+			svc.readHistory(engine.TaskHistory, from, func([]traffic.QueuePoint) {}))
 	}
 }

@@ -42,7 +42,7 @@ func (n *traceNames) recount() {
 func (svc *Telemetry) TraceIndexBytes() int64 { return svc.traceNames.bytes.Load() }
 
 func (svc *Telemetry) traceIndexTooLarge() bool {
-	return svc.TraceIndexBytes() > smallIndexBytes && svc.engine.MemoryLevel() >= engine.MemoryFull
+	return svc.TraceIndexBytes() > smallIndexBytes && svc.engine.Memory.Level() >= engine.MemoryFull
 }
 
 // ShedTraceIndex drops the index if the memory is full. A query that is building it gives up by itself.
@@ -137,7 +137,7 @@ func (svc *Telemetry) catalog(tenant queend.ID) (*traceCatalog, error) {
 			return nil, err
 		}
 		if len(msgs) == catalogStep {
-			engine.Notify(svc.engine.MemorySignal)
+			engine.Notify(svc.engine.Memory.Signal)
 		}
 	}
 }

@@ -126,7 +126,7 @@ func (svc *Telemetry) RecordTrace(ctx context.Context, tenant queend.ID, in Trac
 		PartitionID: in.PartitionID, TxnID: in.TxnID, Data: in.Data, Group: state.OrQueueMode(in.Group),
 		EventType: cmp.Or(in.EventType, "info"), Names: in.Names,
 	}
-	release, err := svc.engine.Admit(ctx, int64(len(in.Data)+len(address)+64))
+	release, err := svc.engine.Admission.Admit(ctx, int64(len(in.Data)+len(address)+64))
 	if err != nil {
 		return queend.ID{}, err
 	}

@@ -110,7 +110,7 @@ func (r *reader) checkCancel(all []verdict, timers []timer.Job) error {
 				all[i].Group)
 		}
 	}
-	return r.svc.engine.CheckReserve(r.scope.Queue)
+	return r.svc.engine.Memory.CheckReserve(r.scope.Queue)
 }
 
 // checkOnce refuses to change one firing of a recurring timer.

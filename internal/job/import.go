@@ -24,7 +24,7 @@ func (svc *Service) Import(ctx context.Context, scope Scope, records []Record) (
 		}
 		size += len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + produce.MessageOverhead
 	}
-	release, err := svc.engine.Admit(ctx, int64(size))
+	release, err := svc.engine.Admission.Admit(ctx, int64(size))
 	if err != nil {
 		return 0, err
 	}

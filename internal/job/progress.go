@@ -68,7 +68,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		Kind: state.Progress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
 	}}
 	if _, exists := r.State.JobAnnotation(annotation.AnnotationKey); !exists {
-		if err := r.svc.engine.CheckReserve(r.scope.Queue); err != nil {
+		if err := r.svc.engine.Memory.CheckReserve(r.scope.Queue); err != nil {
 			return false, err
 		}
 	}

@@ -42,7 +42,7 @@ func (svc *Service) Sweep() {
 		}
 		for i, kind := range noteKinds {
 			s.next[i].Kind = kind
-			for svc.sweepAnnotations(&s.next[i]) && !svc.engine.Stopping() {
+			for svc.sweepAnnotations(&s.next[i]) && !svc.engine.Tasks.Stopping() {
 				svc.engine.Unlocked(func() {})
 			}
 		}
@@ -51,8 +51,8 @@ func (svc *Service) Sweep() {
 		}
 	})
 	for _, hidden := range outcomeQueue {
-		if err := svc.trimLinks(hidden); err != nil && !svc.engine.Stopping() {
-			svc.engine.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
+		if err := svc.trimLinks(hidden); err != nil && !svc.engine.Tasks.Stopping() {
+			svc.engine.Tasks.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (svc *Service) trimLinks(hidden *state.Queue) error {
 			outcomeQueue = slices.DeleteFunc(all, func(p *state.Partition) bool { return !p.HoldsLinks() || p.Empty() })
 		}
 	})
-	r := svc.newReader(engine.WithTask(svc.engine.Background, engine.TaskSweep), scope)
+	r := svc.newReader(engine.WithTask(svc.engine.Tasks.Context, engine.TaskSweep), scope)
 	pacer := svc.store.NewPacer(engine.TaskSweep, store.Share, nil)
 	for _, outcomePartition := range outcomeQueue {
 		for more := true; more; {

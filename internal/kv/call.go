@@ -55,7 +55,7 @@ func (svc *Service) NewCall(tenant queend.ID, ops []Op, inTransaction bool) (*Ca
 	if inTransaction && rate == engine.RateWrite {
 		rate = engine.RateTxnWrite
 	}
-	return c, svc.engine.Allow(tenant, rate)
+	return c, svc.engine.Rates.Allow(tenant, rate)
 }
 
 // InOperation adds the place of an operation to the detail of a rejection.

@@ -37,7 +37,7 @@ func (svc *Service) Run(ctx context.Context, tenant queend.ID, ops []Op) (Outcom
 		return Outcome{}, err
 	}
 	if c.Bytes > 0 {
-		release, err := svc.engine.Admit(ctx, c.Bytes)
+		release, err := svc.engine.Admission.Admit(ctx, c.Bytes)
 		if err != nil {
 			return Outcome{}, err
 		}
@@ -69,7 +69,7 @@ func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcom
 	if err != nil {
 		return Outcome{}, err
 	}
-	if c.Bytes > 0 && (svc.engine.DiskRefusal() != nil || !svc.engine.Admission.Fits(batch.bytes+c.Bytes)) {
+	if c.Bytes > 0 && (svc.engine.Disk.Refusal() != nil || !svc.engine.Admission.Fits(batch.bytes+c.Bytes)) {
 		return Outcome{}, engine.ErrMustWait
 	}
 	if _, err := c.run(); err != nil {

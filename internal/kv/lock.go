@@ -76,10 +76,10 @@ func (svc *Locks) admit(ctx context.Context, tenant queend.ID, ops []LockOp) (re
 			size += permitBytes
 		}
 	}
-	if err := svc.engine.Allow(tenant, rate); err != nil || size == 0 {
+	if err := svc.engine.Rates.Allow(tenant, rate); err != nil || size == 0 {
 		return func() {}, err
 	}
-	return svc.engine.Admit(ctx, size)
+	return svc.engine.Admission.Admit(ctx, size)
 }
 
 func (svc *Locks) commit(tenant queend.ID, ops []LockOp) (results []LockResult, lsn queend.LSN, err error) {

@@ -16,7 +16,7 @@ const (
 // further than the last row. An index by expiry would be exact, but would slow down every write and
 // take memory, and no result depends on when a row is removed (K2).
 func (svc *Service) Sweep() {
-	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Stopping(); {
+	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Tasks.Stopping(); {
 		var removed int
 		svc.engine.LockedFor(engine.TaskSweep, func() {
 			if more = svc.engine.Plans() && svc.state.ExpiringRows > 0; more {

@@ -165,7 +165,7 @@ func (w *Writer) checkMemory() error {
 	if w.growth <= 0 {
 		return nil
 	}
-	return w.svc.engine.CheckRoomFor("more keys or larger values", w.rec)
+	return w.svc.engine.Memory.CheckRoomFor("more keys or larger values", w.rec)
 }
 
 // Commit checks the record and commits it. The caller responds after Await.

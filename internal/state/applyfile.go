@@ -9,7 +9,7 @@ import (
 
 // The events in this file change local state: which segment files are live, and which
 // runs of them each partition uses. They describe the disk of one node, and are written
-// with the engine's CommitLocal.
+// with engine.Local.
 
 func (v *FileNew) apply(s *State, _ int64) {
 	f := s.Catalog.Add(v.ID)

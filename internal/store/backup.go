@@ -98,7 +98,7 @@ func (l *liveBackup) run(ctx context.Context, to BackupSink) error {
 	}
 	s := l.store
 	if l.objects = l.moment.CountObjects(l.objects, l.localOnly); len(l.objects) > 0 {
-		if err := s.checkObjects(ctx, l.objects); err != nil {
+		if err := s.Objects.check(ctx, l.objects); err != nil {
 			return AdviseLocalOnly(err)
 		}
 	}
@@ -109,21 +109,21 @@ func (l *liveBackup) run(ctx context.Context, to BackupSink) error {
 		return err
 	}
 	return AddObjects(l.objects, func(o *state.ObjectInfo) ([]byte, error) {
-		return s.ReadObject(s.engine.Background, o)
+		return s.Objects.Read(s.engine.Tasks.Context, o)
 	}, to)
 }
 
 // prepare writes a checkpoint and secures every file that the backup needs.
 func (l *liveBackup) prepare(ctx context.Context) error {
 	s := l.store
-	s.checkpointing.Lock()
-	defer s.checkpointing.Unlock()
+	s.Checkpointer.mu.Lock()
+	defer s.Checkpointer.mu.Unlock()
 	s.backups.Store(l, nil)
 	whole := l.isBase || l.isFile // an older checkpoint may have been damaged since it was read back
-	if err := s.checkpoint(engine.TaskOf(ctx), whole, true); err != nil {
+	if err := s.Checkpointer.checkpoint(engine.TaskOf(ctx), whole, true); err != nil {
 		return err
 	}
-	chains := s.checkpoints.chains
+	chains := s.Checkpointer.chains
 	newest := &chains[len(chains)-1]
 	for i := range newest.Files {
 		f, err := os.Open(newest.Files[i].Path)
@@ -134,7 +134,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	}
 	var lsn, local queend.LSN
 	s.engine.LockedFor(engine.TaskOf(ctx), func() {
-		lsn, local = s.engine.Log.Last(), s.engine.LastLocal()
+		lsn, local = s.engine.Log.Last(), s.engine.Local.Last()
 		l.moment = MomentOf(lsn, s.state)
 		for _, id := range s.state.Catalog.IDs() {
 			s.Files.Pin(id)
@@ -149,13 +149,13 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 			}
 		}
 		if l.isFile {
-			l.objects = s.ObjectsInBucket()
+			l.objects = s.Objects.InBucket()
 		}
 	})
 	if err := s.engine.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.engine.SyncLocal(), s.raiseFormat(), ctx.Err()); err != nil {
+	if err := cmp.Or(s.engine.Local.Sync(), s.raiseFormat(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {
@@ -221,10 +221,10 @@ func (l *liveBackup) sendState(to BackupSink) error {
 func (l *liveBackup) sendSegments(to BackupSink) error {
 	dir := l.store.dir
 	if l.isBase {
-		to = l.store.resting(to, l.urgent)
+		to = l.store.Checkpointer.resting(to, l.urgent)
 	}
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
-		if l.isBase && l.store.engine.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
+		if l.isBase && l.store.engine.Disk.IsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields
 		}
 		err := files.noted(l.pinned[0], addFile(dir.Path, files.path(l.pinned[0]), to))

@@ -21,10 +21,10 @@ import (
 // A backup file includes the objects that are only in the bucket (OS30). They need no pin, because an object is deleted
 // more than a day after its last run (OS29).
 
-// ObjectsInBucket returns the objects that have runs and no file. The caller holds the lock.
-func (s *Store) ObjectsInBucket() (objects []state.ObjectInfo) {
-	for o := range s.state.Objects.InUse {
-		if s.Files.InBucket(o.Number) {
+// InBucket returns the objects that have runs and no file. The caller holds the lock.
+func (ob *Objects) InBucket() (objects []state.ObjectInfo) {
+	for o := range ob.state.Objects.InUse {
+		if ob.store.Files.InBucket(o.Number) {
 			objects = append(objects, o.ObjectInfo)
 		}
 	}
@@ -73,21 +73,21 @@ func AdviseLocalOnly(err error) error {
 	return fmt.Errorf("%w%s", err, advice)
 }
 
-// checkObjects finds within seconds most of what would keep objects from being read.
-func (s *Store) checkObjects(ctx context.Context, objects []state.ObjectInfo) error {
-	if _, err := s.objects.chunk(&objects[0], 0, &Patience{Context: ctx}); err != nil {
-		return s.objects.noted(&objects[0], err)
+// check finds within seconds most of what would keep objects from being read.
+func (ob *Objects) check(ctx context.Context, objects []state.ObjectInfo) error {
+	if _, err := ob.chunk(&objects[0], 0, &Patience{Context: ctx}); err != nil {
+		return ob.noted(&objects[0], err)
 	}
 	limited, cancel := context.WithTimeout(ctx, longWait)
 	defer cancel()
-	suspects, _ := AbsentObjects(limited, s.engine.Bucket, objects) //nolint:errcheck // the backup reads each object in any case
-	if i := slices.IndexFunc(objects, func(o state.ObjectInfo) bool { return s.IsLost(o.Number) }); i >= 0 {
+	suspects, _ := AbsentObjects(limited, ob.engine.Bucket, objects) //nolint:errcheck // the backup reads each object in any case
+	if i := slices.IndexFunc(objects, func(o state.ObjectInfo) bool { return ob.IsLost(o.Number) }); i >= 0 {
 		suspects = append(suspects, objects[i])
 	}
 	if len(suspects) == 0 {
 		return nil
 	}
-	_, err := s.ReadObject(ctx, &suspects[0])
+	_, err := ob.Read(ctx, &suspects[0])
 	return err
 }
 

@@ -15,10 +15,10 @@ const baseRestsFor = state.Hour
 
 // resting returns a sink that rests before each read of a file. It is late if the base is urgent, or if the disk needs
 // the files that it pins.
-func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
-	late := s.After(baseRestsFor)
-	hurry := func() bool { return urgent() || s.engine.DiskIsTight() || late() }
-	return restingSink{to, s.NewPacer(engine.TaskBackupBase, Share, hurry)}
+func (cp *Checkpointer) resting(to BackupSink, urgent func() bool) BackupSink {
+	late := cp.store.After(baseRestsFor)
+	hurry := func() bool { return urgent() || cp.engine.Disk.IsTight() || late() }
+	return restingSink{to, cp.store.NewPacer(engine.TaskBackupBase, Share, hurry)}
 }
 
 type restingSink struct {

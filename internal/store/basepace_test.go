@@ -65,8 +65,8 @@ func TestABaseIsLateAfterAnHourOrIfItIsUrgentOrTheDiskIsTight(t *testing.T) {
 
 	rests = nil
 	r.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
-	r.engine.CheckDisk()
-	assert.Assert(t, r.engine.DiskIsTight() && !r.engine.DiskIsFull())
+	r.engine.Disk.Check()
+	assert.Assert(t, r.engine.Disk.IsTight() && !r.engine.Disk.IsFull())
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
 	assert.DeepEqual(t, rests, []int64{lateRest, lateRest})
 }

@@ -56,13 +56,13 @@ const (
 )
 
 // TrimCache lets the cache of objects give way to pushes. It may have half of the room that there would be without it.
-func (s *Store) TrimCache() {
-	c := s.objects.cache
+func (ob *Objects) TrimCache() {
+	c := ob.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	share := min(max(c.engine.DiskReserve()/8/chunkBytes, fewestSlots), slotsOnFullDisk)
-	if !c.engine.DiskIsFull() {
-		share = max(share, (c.engine.DiskRoom()/chunkBytes+int64(len(c.slots)))/2)
+	share := min(max(c.engine.Disk.Reserve()/8/chunkBytes, fewestSlots), slotsOnFullDisk)
+	if !c.engine.Disk.IsFull() {
+		share = max(share, (c.engine.Disk.Room()/chunkBytes+int64(len(c.slots)))/2)
 	}
 	c.limit = int(min(share, int64(c.capacity)))
 	had := len(c.slots)
@@ -71,7 +71,7 @@ func (s *Store) TrimCache() {
 		c.slots, c.hand = c.slots[:n-1], 0
 	}
 	if len(c.slots) < had && !c.closed {
-		c.engine.Report(engine.TaskObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
+		c.engine.Tasks.Report(engine.TaskObjectCache, c.file.Truncate(int64(len(c.slots))*chunkBytes))
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *chunkCache) read(key chunkKey, b []byte, at int64) bool {
 	slot.used.Store(true)
 	_, err := c.file.ReadAt(b, slot.at+at)
 	if err != nil {
-		c.engine.Report(engine.TaskObjectCache, err)
+		c.engine.Tasks.Report(engine.TaskObjectCache, err)
 	}
 	return err == nil
 }
@@ -114,7 +114,7 @@ func (c *chunkCache) put(key chunkKey, data []byte) {
 	if c.closed {
 		return
 	}
-	c.engine.Report(engine.TaskObjectCache, err)
+	c.engine.Tasks.Report(engine.TaskObjectCache, err)
 	if slot == nil {
 		return
 	}

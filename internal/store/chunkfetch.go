@@ -139,7 +139,7 @@ func (f *fetcher) begin(o *state.ObjectInfo, index int64, speculative bool) *fet
 	f.pending[key] = begun
 	f.mu.Unlock()
 	run := func() {
-		ctx := engine.WithTask(f.engine.Background, engine.TaskObjectRead)
+		ctx := engine.WithTask(f.engine.Tasks.Context, engine.TaskObjectRead)
 		begun.data, begun.err = f.get(ctx, o, index*chunkBytes, chunkBytes)
 		if begun.err == nil {
 			f.cache.put(key, begun.data)
@@ -197,7 +197,7 @@ func (f *fetcher) note(err error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	if f.health.Swap(health) != health {
-		f.engine.Report(engine.TaskObjectRead, err)
+		f.engine.Tasks.Report(engine.TaskObjectRead, err)
 	}
 }
 

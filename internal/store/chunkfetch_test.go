@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/test/faultystore"
@@ -23,7 +23,7 @@ import (
 // fetchRig reads the chunks of one object from a bucket whose calls take some time. It runs in a synctest bubble.
 type fetchRig struct {
 	*testing.T
-	*objectReaders
+	*Objects
 	object  state.ObjectInfo
 	content []byte
 	runEnd  int64 // of the run that is read
@@ -46,9 +46,9 @@ func withFetchRig(t *testing.T, chunks, cached int64, test func(r *fetchRig)) {
 			Objects: engine.ObjectConfig{Store: bucket, CacheBytes: cached * chunkBytes},
 		})
 		assert.NilError(t, err)
-		r.objectReaders = newObjectReaders(e, filepath.Join(t.TempDir(), "cache"))
+		r.Objects = New(e, &datadir.Dir{Path: t.TempDir()}).Objects
 		defer func() {
-			r.engine.StopBackground()
+			r.engine.Tasks.Stop()
 			synctest.Wait()
 			assert.NilError(t, r.cache.close())
 		}()
@@ -72,7 +72,7 @@ func (r *fetchRig) delay(ctx context.Context, _ faultystore.Call) faultystore.Fa
 // read reads a part of the object as one request, checks the bytes, and returns how long that took.
 func (r *fetchRig) read(p Patience, at, length int64) (time.Duration, error) {
 	began, b := time.Now(), make([]byte, length)
-	_, err := (&chunkReader{objects: r.objectReaders, object: &r.object, intent: intent{patience: &p, runLeft: r.runEnd - at}}).ReadAt(b, at)
+	_, err := (&chunkReader{objects: r.Objects, object: &r.object, intent: intent{patience: &p, runLeft: r.runEnd - at}}).ReadAt(b, at)
 	assert.Check(r, err != nil || bytes.Equal(b, r.content[at:at+length]), "%d bytes at %d", length, at)
 	return time.Since(began), err
 }

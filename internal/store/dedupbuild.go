@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// indexAfter is how many run searches between two calls of IndexIfDue justify building an
+	// indexAfter is how many run searches between two calls of RunIfDue justify building an
 	// index. Together they take about a millisecond.
 	indexAfter = 1000
 	// widePartitions is the number of partitions beyond which a queue is indexed before its first flush.
@@ -26,6 +26,22 @@ const (
 
 // indexDemand counts, for each queue, the run searches that the index would have saved.
 type indexDemand map[queend.QueueID]int
+
+// IDIndex keeps the dedup index of the queues whose runs are too many to search.
+type IDIndex struct {
+	store      *Store
+	engine     *engine.Engine
+	state      *state.State
+	IndexAfter int // run searches after which queues are indexed
+
+	mu    sync.Mutex // held while the index is built or compacted
+	files indexFiles
+
+	// Under the state lock:
+	index  *dedupIndex // nil until a queue needs it, and after a failure
+	failed *dedupIndex // an index that has failed and is yet to be closed
+	demand indexDemand
+}
 
 func (d *indexDemand) note(q *state.Queue, searches int) {
 	if searches <= 0 {
@@ -53,29 +69,29 @@ func (d indexDemand) due(threshold int) (queues []queend.QueueID) {
 	return queues
 }
 
-// IndexIfDue indexes the queues whose lookups have become expensive, and compacts the index.
-func (s *Store) IndexIfDue() error {
-	s.indexing.Lock()
-	defer s.indexing.Unlock()
-	if err := s.indexFiles.clear(); err != nil {
-		s.engine.Report(engine.TaskDedupIndex, err)
+// RunIfDue indexes the queues whose lookups have become expensive, and compacts the index.
+func (ix *IDIndex) RunIfDue() error {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	if err := ix.files.clear(); err != nil {
+		ix.engine.Tasks.Report(engine.TaskDedupIndex, err)
 		return err
 	}
 	var due []queend.QueueID
-	resting := func() bool { return s.failedIndex != nil || s.engine.Pausing(engine.TaskDedupIndex) }
-	s.closeIndex(&s.failedIndex)
-	s.engine.LockedFor(engine.TaskDedupIndex, func() {
-		s.reviseIndexedQueues()
-		if !resting() && !s.engine.DiskIsFull() {
-			due = s.indexDemand.due(s.IndexAfter)
+	resting := func() bool { return ix.failed != nil || ix.engine.Tasks.Pausing(engine.TaskDedupIndex) }
+	ix.close(&ix.failed)
+	ix.engine.LockedFor(engine.TaskDedupIndex, func() {
+		ix.reviseIndexedQueues()
+		if !resting() && !ix.engine.Disk.IsFull() {
+			due = ix.demand.due(ix.IndexAfter)
 		}
-		s.indexDemand = nil
+		ix.demand = nil
 	})
-	err := cmp.Or(s.indexQueues(due), s.CompactIndex())
+	err := cmp.Or(ix.indexQueues(due), ix.Compact())
 	failed := err != nil
-	s.engine.LockedFor(engine.TaskDedupIndex, func() { failed = failed || resting() })
+	ix.engine.LockedFor(engine.TaskDedupIndex, func() { failed = failed || resting() })
 	if !failed {
-		s.engine.Report(engine.TaskDedupIndex, nil)
+		ix.engine.Tasks.Report(engine.TaskDedupIndex, nil)
 	}
 	return err
 }
@@ -84,56 +100,56 @@ func (s *Store) IndexIfDue() error {
 // now, or have not needed the index for a whole window. Their entries expire as usual. It also
 // allows another attempt at a queue that could not be read, but only a few in a window, because
 // each adds entries.
-func (s *Store) reviseIndexedQueues() {
-	if s.index == nil {
+func (ix *IDIndex) reviseIndexedQueues() {
+	if ix.index == nil {
 		return
 	}
-	for id, entry := range s.index.queues {
+	for id, entry := range ix.index.queues {
 		var window int64
-		if q := s.state.Queues[id]; q != nil {
+		if q := ix.state.Queues[id]; q != nil {
 			window = dedupWindow(q)
 		}
-		switch idle := s.engine.Now() - entry.used; {
+		switch idle := ix.engine.Now() - entry.used; {
 		case window <= 0, window > entry.window, idle > entry.window, !entry.complete && idle > entry.window/8:
-			delete(s.index.queues, id)
+			delete(ix.index.queues, id)
 		case window < entry.window:
 			narrower := *entry // a flush may be reading the old one
 			narrower.window = window
-			s.index.queues[id] = &narrower
+			ix.index.queues[id] = &narrower
 		}
 	}
 }
 
 func dedupWindow(q *state.Queue) int64 { return q.Options.DedupWindowSeconds * state.Second }
 
-// CompactIndex compacts the index until nothing is due. Two may run at once, so each takes at most
+// Compact compacts the index until nothing is due. Two may run at once, so each takes at most
 // half of the room on the disk.
-func (s *Store) CompactIndex() error {
+func (ix *IDIndex) Compact() error {
 	for {
 		var x *dedupIndex
 		var now int64
-		s.engine.LockedFor(engine.TaskDedupIndex, func() {
-			if x, now = s.index, s.engine.Now(); x != nil {
+		ix.engine.LockedFor(engine.TaskDedupIndex, func() {
+			if x, now = ix.index, ix.engine.Now(); x != nil {
 				x.horizon = max(x.horizon, now)
 			}
 		})
 		if x == nil {
 			return nil
 		}
-		pacer := s.NewPacer(engine.TaskDedupIndex, Share, x.Behind)
+		pacer := ix.store.NewPacer(engine.TaskDedupIndex, Share, x.Behind)
 		step := func() error {
 			pacer.Rest(0)
-			return s.errStopping()
+			return ix.errStopping()
 		}
-		if worked, err := x.Compact(now, s.engine.DiskRoom()/2, step); !worked || err != nil {
-			s.failIndex(engine.TaskDedupIndex, x, err)
+		if worked, err := x.Compact(now, ix.engine.Disk.Room()/2, step); !worked || err != nil {
+			ix.fail(engine.TaskDedupIndex, x, err)
 			return err
 		}
 	}
 }
 
-func (s *Store) errStopping() error {
-	if s.engine.Stopping() {
+func (ix *IDIndex) errStopping() error {
+	if ix.engine.Tasks.Stopping() {
 		return engine.ErrStopped
 	}
 	return nil
@@ -141,15 +157,15 @@ func (s *Store) errStopping() error {
 
 // indexQueues makes flushes add the ids of some queues to the index, and then adds the ids that
 // were flushed before. A queue whose runs cannot be read does not keep the others out.
-func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
+func (ix *IDIndex) indexQueues(ids []queend.QueueID) (unread error) {
 	if len(ids) == 0 {
 		return nil
 	}
-	began := s.engine.Config.Now()
-	b := indexBuilder{store: s, queues: map[*state.Queue]*indexedQueue{}}
-	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
-	s.engine.LockedFor(engine.TaskDedupIndex, func() { b.begin(ids) })
-	s.flushing.Unlock()
+	began := ix.engine.Config.Now()
+	b := indexBuilder{store: ix.store, queues: map[*state.Queue]*indexedQueue{}}
+	ix.store.Flusher.mu.Lock() // a flush that is under way would neither add its ids nor have its runs yet
+	ix.engine.LockedFor(engine.TaskDedupIndex, func() { b.begin(ids) })
+	ix.store.Flusher.mu.Unlock()
 	var read []*indexedQueue
 	for q, entry := range b.queues {
 		if err := b.addQueue(q, entry); err != nil {
@@ -161,20 +177,20 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	b.addBatch()
 	b.awaitBatch()
 	if b.err != nil {
-		s.failIndex(engine.TaskDedupIndex, b.index, b.err)
+		ix.fail(engine.TaskDedupIndex, b.index, b.err)
 		return b.err
 	}
-	s.engine.LockedFor(engine.TaskDedupIndex, func() {
+	ix.engine.LockedFor(engine.TaskDedupIndex, func() {
 		for _, entry := range read {
-			entry.complete, entry.used = true, s.engine.Now()
+			entry.complete, entry.used = true, ix.engine.Now()
 		}
 	})
 	if len(read) > 0 {
-		s.engine.Config.Log.Info("dedup index built", "queues", len(read), "seconds",
-			float64(s.engine.Config.Now()-began)/1e6)
+		ix.engine.Config.Log.Info("dedup index built", "queues", len(read), "seconds",
+			float64(ix.engine.Config.Now()-began)/1e6)
 	}
 	if unread != nil {
-		s.engine.Report(engine.TaskDedupIndex, unread)
+		ix.engine.Tasks.Report(engine.TaskDedupIndex, unread)
 	}
 	return unread
 }
@@ -199,7 +215,7 @@ var errNoRoomForIndex = errors.New("the disk is too full to build the dedup inde
 // addBatch starts adding the collected ids to the index.
 func (b *indexBuilder) addBatch() {
 	b.awaitBatch()
-	if b.err == nil && b.store.engine.DiskIsFull() {
+	if b.err == nil && b.store.engine.Disk.IsFull() {
 		b.err = errNoRoomForIndex
 	}
 	if b.err == nil {
@@ -217,22 +233,22 @@ func (b *indexBuilder) awaitBatch() {
 // begin registers the queues that are not indexed yet. The caller holds the lock.
 func (b *indexBuilder) begin(ids []queend.QueueID) {
 	s := b.store
-	if s.failedIndex != nil { // it has failed just now, and must be closed first
+	if s.IDIndex.failed != nil { // it has failed just now, and must be closed first
 		b.err = dedup.ErrClosed
 		return
 	}
-	if s.index == nil {
-		s.index = &dedupIndex{
-			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.engine.Config.Rand.Uint64()),
+	if s.IDIndex.index == nil {
+		s.IDIndex.index = &dedupIndex{
+			Index:  dedup.NewIndex(s.IDIndex.files.create, s.ids.indexBytes(), s.engine.Config.Rand.Uint64()),
 			queues: map[queend.QueueID]*indexedQueue{},
 		}
-		s.index.OnGrow = s.ids.leaveToIndex
+		s.IDIndex.index.OnGrow = s.ids.leaveToIndex
 	}
-	b.index, s.index.horizon = s.index, max(s.index.horizon, s.engine.Now())
+	b.index, s.IDIndex.index.horizon = s.IDIndex.index, max(s.IDIndex.index.horizon, s.engine.Now())
 	for _, id := range ids {
-		if q := s.state.Queues[id]; q != nil && s.indexed(q) == nil {
-			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon, used: s.index.horizon}
-			s.index.queues[id] = b.queues[q]
+		if q := s.state.Queues[id]; q != nil && s.IDIndex.indexed(q) == nil {
+			b.queues[q] = &indexedQueue{index: s.IDIndex.index, window: dedupWindow(q), began: s.IDIndex.index.horizon, used: s.IDIndex.index.horizon}
+			s.IDIndex.index.queues[id] = b.queues[q]
 		}
 	}
 }
@@ -284,6 +300,6 @@ func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
 
 // ended reports whether the build has failed. It fails once the broker stops.
 func (b *indexBuilder) ended() bool {
-	b.err = cmp.Or(b.err, b.store.errStopping())
+	b.err = cmp.Or(b.err, b.store.IDIndex.errStopping())
 	return b.err != nil
 }

@@ -20,7 +20,7 @@ import (
 // that lies in the dedup window. The dedup index answers for all of them at once.
 //
 // It is derived data and affects only speed. A queue is indexed once its lookups have become
-// expensive (see IndexIfDue), and until then, as after a restart or an error, they search the runs.
+// expensive (see RunIfDue), and until then, as after a restart or an error, they search the runs.
 // From then on every flush adds the queue's ids before it installs their runs.
 
 // dedupIndex is a dedup.Index and what it covers. The state lock guards its own fields.
@@ -41,11 +41,11 @@ type indexedQueue struct {
 }
 
 // indexed returns the entry of a queue, or nil. The caller holds the lock.
-func (s *Store) indexed(q *state.Queue) *indexedQueue {
-	if s.index == nil {
+func (ix *IDIndex) indexed(q *state.Queue) *indexedQueue {
+	if ix.index == nil {
 		return nil
 	}
-	return s.index.queues[q.ID]
+	return ix.index.queues[q.ID]
 }
 
 // covers reports whether the index has all flushed ids of the queue that were pushed at or after a
@@ -78,50 +78,50 @@ func newFlushBatch(spans []tailSpan) *dedup.Batch {
 }
 
 // indexFlushed adds the ids of a flush to the index. A failure discards the index, but does not fail the flush.
-func (s *Store) indexFlushed(b *dedup.Batch) {
+func (ix *IDIndex) indexFlushed(b *dedup.Batch) {
 	var x *dedupIndex
-	s.engine.LockedFor(s.flusher, func() { x = s.index })
+	ix.engine.LockedFor(ix.store.Flusher.task, func() { x = ix.index })
 	// No index begins during a flush, so x is the one that the batch was made for, or nil.
 	if x != nil {
-		s.failIndex(s.flusher, x, x.Add(b))
+		ix.fail(ix.store.Flusher.task, x, x.Add(b))
 	}
 }
 
-// failIndex stops using an index if err is not nil. It leaves deleting the files to IndexIfDue,
+// fail stops using an index if err is not nil. It leaves deleting the files to RunIfDue,
 // because that takes long. The caller must not hold the lock.
-func (s *Store) failIndex(job engine.TaskKind, x *dedupIndex, err error) {
+func (ix *IDIndex) fail(job engine.TaskKind, x *dedupIndex, err error) {
 	if err == nil || errors.Is(err, engine.ErrStopped) || errors.Is(err, dedup.ErrClosed) {
 		return // an index is closed only after its failure has been reported
 	}
 	first := false // every lookup that is under way may fail too
-	s.engine.LockedFor(job, func() {
-		if first = s.index == x; first {
-			s.index, s.failedIndex = nil, x
+	ix.engine.LockedFor(job, func() {
+		if first = ix.index == x; first {
+			ix.index, ix.failed = nil, x
 		}
 	})
 	if first {
-		s.engine.Report(engine.TaskDedupIndex, fmt.Errorf("%s: %w", s.dir.Dedup(), err))
+		ix.engine.Tasks.Report(engine.TaskDedupIndex, fmt.Errorf("%s: %w", ix.store.dir.Dedup(), err))
 	}
 }
 
-// closeIndex deletes the files of the index that a field of the store points to, if any.
-func (s *Store) closeIndex(field **dedupIndex) {
+// close deletes the files of the index that a field of the store points to, if any.
+func (ix *IDIndex) close(field **dedupIndex) {
 	var x *dedupIndex
-	s.engine.LockedFor(engine.TaskDedupIndex, func() { x, *field = *field, nil })
+	ix.engine.LockedFor(engine.TaskDedupIndex, func() { x, *field = *field, nil })
 	if x == nil {
 		return
 	}
 	if err := x.Close(); err != nil {
-		s.engine.Report(engine.TaskDedupIndex, err)
+		ix.engine.Tasks.Report(engine.TaskDedupIndex, err)
 	}
-	s.ids.leaveToIndex(0)
+	ix.store.ids.leaveToIndex(0)
 }
 
 // indexFiles makes the files of the dedup index.
 type indexFiles struct {
 	store   *Store
 	last    atomic.Uint64 // the highest file number used
-	cleared bool          // clear has run; under indexing
+	cleared bool          // clear has run; under IDIndex.mu
 }
 
 // clear deletes the files of an earlier process. It does so only once, and new files get higher
@@ -138,7 +138,9 @@ func (fs *indexFiles) clear() error {
 	s := fs.store
 	// Pushes are slow until the new index is built, which must not wait for rests.
 	pacer := s.NewPacer(engine.TaskDedupIndex, leisurely, func() (wanted bool) {
-		s.engine.LockedFor(engine.TaskDedupIndex, func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
+		s.engine.LockedFor(engine.TaskDedupIndex, func() {
+			wanted = len(s.IDIndex.demand.due(s.IDIndex.IndexAfter)) > 0
+		})
 		return wanted
 	})
 	for n := range numbers {

@@ -57,7 +57,7 @@ func (r *storeRig) queueWithDemand() (p *state.Partition) {
 func (r *storeRig) indexedQueue() *state.Partition {
 	r.Helper()
 	p := r.queueWithDemand()
-	r.must(r.IndexIfDue())
+	r.must(r.IDIndex.RunIfDue())
 	if !r.isCovered(p) {
 		r.Fatal("the queue is not indexed")
 	}
@@ -65,7 +65,7 @@ func (r *storeRig) indexedQueue() *state.Partition {
 }
 
 func (r *storeRig) isCovered(p *state.Partition) bool {
-	return r.indexed(p.Queue).covers(r.engine.Now() - dedupWindow(p.Queue))
+	return r.IDIndex.indexed(p.Queue).covers(r.engine.Now() - dedupWindow(p.Queue))
 }
 
 func (r *storeRig) setWindow(q *state.Queue, seconds int64) {
@@ -109,13 +109,13 @@ func TestANewIDNeedsNoRunOfAnIndexedQueue(t *testing.T) {
 // A single run needs only one search for each id, but its filter has false positives.
 func TestFruitlessReadsOfOneRunCallForAnIndex(t *testing.T) {
 	r := newStoreRig(t)
-	r.IndexAfter = indexAfter
+	r.IDIndex.IndexAfter = indexAfter
 	p := r.push("q", 1, append(numberedIDs("a", 1000), "z")...)
 	r.mustFlush()
 	for _, id := range numberedIDs("new", 5000) {
 		r.findNew(p, id)
 	}
-	if r.must(r.IndexIfDue()); !r.isCovered(p) {
+	if r.must(r.IDIndex.RunIfDue()); !r.isCovered(p) {
 		t.Error("the queue is not indexed")
 	}
 }
@@ -129,7 +129,7 @@ func TestRandomIDsCallForAnIndexWhileEachRunHasOne(t *testing.T) {
 		r.mustFlush()
 	}
 	r.findNew(p, queend.ID{1}.String())
-	if r.must(r.IndexIfDue()); r.index == nil {
+	if r.must(r.IDIndex.RunIfDue()); r.IDIndex.index == nil {
 		t.Error("no index was built")
 	}
 }
@@ -150,7 +150,7 @@ func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 		for _, txn := range lookups {
 			r.findNew(r.state.Partitions.Get(id), txn)
 		}
-		if r.must(r.IndexIfDue()); r.index != nil {
+		if r.must(r.IDIndex.RunIfDue()); r.IDIndex.index != nil {
 			t.Errorf("an index was built after looking for %v", lookups)
 		}
 	}
@@ -182,9 +182,9 @@ func TestTheDuplicateVerdictAgreesWithAPlainListWhileTheIndexComesAndGoes(t *tes
 			case n < 60:
 				r.mustFlush()
 			case n < 78:
-				r.must(r.IndexIfDue())
+				r.must(r.IDIndex.RunIfDue())
 			case n < 81:
-				r.must(r.MergeIfDue())
+				r.must(r.Merger.RunIfDue())
 			case n < 83:
 				r.setWindow(p.Queue, 20+rnd.Int64N(100))
 			default:
@@ -228,10 +228,10 @@ func TestACandidateWithAnotherIDIsNoDuplicate(t *testing.T) {
 	p := r.indexedQueue()
 	var b dedup.Batch
 	for _, off := range []queend.Offset{3, 250, 1 << 20} {
-		r.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("new"))
-		r.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("b7"))
+		r.IDIndex.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("new"))
+		r.IDIndex.indexed(p.Queue).add(&b, p.ID, off, r.engine.Now(), []byte("b7"))
 	}
-	if r.must(r.index.Add(&b)); r.findNew(p, "new").Found {
+	if r.must(r.IDIndex.index.Add(&b)); r.findNew(p, "new").Found {
 		t.Error("a new id is found")
 	}
 	r.wantAt(p, "b7", 107)
@@ -256,12 +256,12 @@ func TestAWidenedWindowFindsIDsThatTheIndexHasDropped(t *testing.T) {
 	p := r.indexedQueue()
 	r.time.Add(dedupWindow(p.Queue) + 10*state.Second)
 	r.findNew(p, "new") // keeps the queue in the index
-	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 || !r.isCovered(p) || r.findNew(p, "a7").Found {
-		t.Fatalf("after the window the index has %+v", r.index.Stats())
+	if r.must(r.IDIndex.RunIfDue()); len(r.indexFilePaths()) > 0 || !r.isCovered(p) || r.findNew(p, "a7").Found {
+		t.Fatalf("after the window the index has %+v", r.IDIndex.index.Stats())
 	}
 	r.setWindow(p.Queue, 2*p.Queue.Options.DedupWindowSeconds)
 	r.wantAt(p, "a7", 7)
-	if r.must(r.IndexIfDue()); !r.isCovered(p) {
+	if r.must(r.IDIndex.RunIfDue()); !r.isCovered(p) {
 		t.Error("the queue was not indexed again")
 	}
 	r.wantAt(p, "a7", 7)
@@ -272,11 +272,11 @@ func TestANarrowedWindowNeedsNoNewEntries(t *testing.T) {
 	p := r.indexedQueue()
 	r.setWindow(p.Queue, 60)
 	for range 2 {
-		r.must(r.IndexIfDue())
+		r.must(r.IDIndex.RunIfDue())
 		r.wantAt(p, "a7", 7)
 	}
-	if got := r.index.Stats().Entries; got != 300 || r.indexed(p.Queue).window != 60*state.Second {
-		t.Errorf("%d entries of 300 ids, with the window %d", got, r.indexed(p.Queue).window)
+	if got := r.IDIndex.index.Stats().Entries; got != 300 || r.IDIndex.indexed(p.Queue).window != 60*state.Second {
+		t.Errorf("%d entries of 300 ids, with the window %d", got, r.IDIndex.indexed(p.Queue).window)
 	}
 }
 
@@ -300,7 +300,7 @@ func TestAFailureOfTheIndexIsReportedAndChangesNoVerdict(t *testing.T) {
 	for name, fail := range map[string]func(r *storeRig){
 		"a damaged file": func(r *storeRig) { r.must(os.Truncate(r.indexFilePaths()[0], 0)) },
 		"a failed write": func(r *storeRig) {
-			r.must(os.Mkdir(r.indexFiles.path(r.indexFiles.last.Load()+1), 0o700))
+			r.must(os.Mkdir(r.IDIndex.files.path(r.IDIndex.files.last.Load()+1), 0o700))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -311,12 +311,12 @@ func TestAFailureOfTheIndexIsReportedAndChangesNoVerdict(t *testing.T) {
 			r.mustFlush()
 			r.wantAt(p, "a7", 7)
 			r.wantAt(p, "d", 300)
-			if r.must(r.IndexIfDue()); r.index != nil || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
+			if r.must(r.IDIndex.RunIfDue()); r.IDIndex.index != nil || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the failure is not reported, or the index is still in use")
 			}
 			r.time.Add(engine.RetryAfter + state.Second)
 			r.findNew(p, "new")
-			if r.must(r.IndexIfDue()); !r.isCovered(p) || r.engine.Tasks.Failing(engine.TaskDedupIndex) {
+			if r.must(r.IDIndex.RunIfDue()); !r.isCovered(p) || r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 				t.Fatal("the index was not built again")
 			}
 			r.wantAt(p, "d", 300)
@@ -338,7 +338,7 @@ func TestADamagedRunKeepsOnlyItsQueueOutOfTheIndex(t *testing.T) {
 	r.must(err)
 	r.must(f.Close())
 	sound := r.queueWithDemand()
-	if err := r.IndexIfDue(); !IsDamage(err) || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
+	if err := r.IDIndex.RunIfDue(); !IsDamage(err) || !r.engine.Tasks.Failing(engine.TaskDedupIndex) {
 		t.Errorf("the damage is not reported: %v", err)
 	}
 	if r.isCovered(broken) || !r.isCovered(sound) {
@@ -355,11 +355,11 @@ func TestAFullDiskGetsNoNewIndexFile(t *testing.T) {
 	}
 	before := r.indexFilePaths()
 	r.setDiskFull(true)
-	if r.must(r.IndexIfDue()); !slices.Equal(r.indexFilePaths(), before) {
+	if r.must(r.IDIndex.RunIfDue()); !slices.Equal(r.indexFilePaths(), before) {
 		t.Errorf("%v became %v", before, r.indexFilePaths())
 	}
 	r.time.Add(dedupWindow(p.Queue) + 10*state.Second)
-	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 {
+	if r.must(r.IDIndex.RunIfDue()); len(r.indexFilePaths()) > 0 {
 		t.Errorf("%v has expired and keeps its space", r.indexFilePaths())
 	}
 }
@@ -368,12 +368,12 @@ func TestAFlushDoesNotDeleteAFailedIndex(t *testing.T) {
 	r := newStoreRig(t)
 	r.indexedQueue()
 	file := r.indexFilePaths()[0]
-	r.must(os.Mkdir(r.indexFiles.path(r.indexFiles.last.Load()+1), 0o700))
+	r.must(os.Mkdir(r.IDIndex.files.path(r.IDIndex.files.last.Load()+1), 0o700))
 	r.push("q", 1, "d")
-	if r.mustFlush(); r.index != nil || !slices.Contains(r.indexFilePaths(), file) {
+	if r.mustFlush(); r.IDIndex.index != nil || !slices.Contains(r.indexFilePaths(), file) {
 		t.Fatal("the index is still in use, or the flush has waited for its deletion")
 	}
-	if r.must(r.IndexIfDue()); slices.Contains(r.indexFilePaths(), file) {
+	if r.must(r.IDIndex.RunIfDue()); slices.Contains(r.indexFilePaths(), file) {
 		t.Error("the failed index was not deleted")
 	}
 }
@@ -387,7 +387,7 @@ func TestAQueueLeavesTheIndexAfterAWindowWithoutLookups(t *testing.T) {
 		} else {
 			r.time.Add(dedupWindow(p.Queue) * 2 / 3)
 		}
-		if r.must(r.IndexIfDue()); r.isCovered(p) != lookedUp {
+		if r.must(r.IDIndex.RunIfDue()); r.isCovered(p) != lookedUp {
 			t.Fatalf("indexed: %t", !lookedUp)
 		}
 	}
@@ -412,8 +412,8 @@ func TestTheIndexAndTheCachesShareOneBound(t *testing.T) {
 	}
 	r.findNew(p, "new")
 	before := r.ids.filters.Bytes()
-	r.must(r.IndexIfDue())
-	if index := r.index.Stats().FilterBytes; before+index <= bound || r.ids.filters.Bytes()+index > bound/8*7 {
+	r.must(r.IDIndex.RunIfDue())
+	if index := r.IDIndex.index.Stats().FilterBytes; before+index <= bound || r.ids.filters.Bytes()+index > bound/8*7 {
 		t.Errorf("the index has %d bytes, and the filters of runs went from %d to %d", index, before, r.ids.filters.Bytes())
 	}
 }
@@ -426,7 +426,7 @@ func TestIndexFilesOutliveNeitherAStopNorACrash(t *testing.T) {
 		t.Fatalf("%v before the stop and %v after it", paths, r.indexFilePaths())
 	}
 	r.must(os.WriteFile(paths[0], []byte("left by a crash"), 0o600))
-	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 {
+	if r.must(r.IDIndex.RunIfDue()); len(r.indexFilePaths()) > 0 {
 		t.Errorf("%v is left", r.indexFilePaths())
 	}
 }
@@ -438,10 +438,10 @@ func TestDeletingOldIndexFilesRestsOnlyIfNoIndexIsWanted(t *testing.T) {
 			r.queueWithDemand()
 		}
 		r.must(os.MkdirAll(r.dir.Dedup(), 0o700))
-		r.must(os.WriteFile(r.indexFiles.path(1), nil, 0o600))
-		r.must(os.Truncate(r.indexFiles.path(1), 64<<20))
+		r.must(os.WriteFile(r.IDIndex.files.path(1), nil, 0o600))
+		r.must(os.Truncate(r.IDIndex.files.path(1), 64<<20))
 		r.rest = func(int64) { rested = true }
-		r.must(r.IndexIfDue())
+		r.must(r.IDIndex.RunIfDue())
 		if rested == wanted {
 			t.Errorf("an index is wanted: %t, rested: %t", wanted, rested)
 		}
@@ -461,12 +461,12 @@ func TestACompactionRestsForItsOwnWorkAndLessWhileItIsBehind(t *testing.T) {
 			for i := range uint64(30_000) {
 				b.Add(dedup.Hash(1, i), 0, math.MaxInt64/2)
 			}
-			r.must(r.index.Add(&b))
+			r.must(r.IDIndex.index.Add(&b))
 		}
 		r.keepRequestsWaiting()
 		r.rest = func(d int64) { rested.Add(d) }
 		before := worked.Load()
-		r.must(r.CompactIndex())
+		r.must(r.IDIndex.Compact())
 		work, rest := worked.Load()-before, rested.Load()
 		if rest > engine.MaxRest*work || 2*rest > work != wantRest || len(r.indexFilePaths()) != 1 {
 			t.Errorf("%d generations became %d with %d us of work and %d of rest",
@@ -481,17 +481,17 @@ func TestABuildOfSeveralBatchesAddsAllOfThemOrFails(t *testing.T) {
 	p := r.queueWithDemand()
 	r.push("q", 0, numberedIDs("d", indexBatch)...)
 	r.mustFlush()
-	r.must(r.indexFiles.clear())
+	r.must(r.IDIndex.files.clear())
 	for batch := range uint64(2) {
-		r.must(os.MkdirAll(r.indexFiles.path(r.indexFiles.last.Load()+1+batch), 0o700))
-		if err := r.IndexIfDue(); err == nil || r.isCovered(p) {
+		r.must(os.MkdirAll(r.IDIndex.files.path(r.IDIndex.files.last.Load()+1+batch), 0o700))
+		if err := r.IDIndex.RunIfDue(); err == nil || r.isCovered(p) {
 			t.Fatalf("batch %d was not written, and the build ends with %v", batch, err)
 		}
 		r.time.Add(engine.RetryAfter + state.Second)
 		r.findNew(p, "new")
 	}
-	r.must(r.IndexIfDue())
-	if got := r.index.Stats().Entries; !r.isCovered(p) || got != int(p.End) {
+	r.must(r.IDIndex.RunIfDue())
+	if got := r.IDIndex.index.Stats().Entries; !r.isCovered(p) || got != int(p.End) {
 		t.Fatalf("%d of %d ids are indexed", got, p.End)
 	}
 	r.wantAt(p, "a7", 7)

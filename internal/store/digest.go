@@ -12,12 +12,12 @@ import (
 // meanwhile, and checkpoints do not.
 
 // Digest returns the digest of the logical state at a durable LSN.
-func (s *Store) Digest(ctx context.Context) (queend.LSN, state.Digest, error) {
-	s.checkpointing.Lock()
+func (cp *Checkpointer) Digest(ctx context.Context) (queend.LSN, state.Digest, error) {
+	cp.mu.Lock()
 	var d PeriodicDigest
-	s.engine.Locked(func() { d = s.beginDigest() })
-	s.finishDigest(engine.Request, &d)
-	return d.LSN, d.Digest, s.engine.Log.Wait(ctx, d.LSN)
+	cp.engine.Locked(func() { d = cp.beginDigest() })
+	cp.finishDigest(engine.Request, &d)
+	return d.LSN, d.Digest, cp.engine.Log.Wait(ctx, d.LSN)
 }
 
 // PeriodicDigest is the digest of the state at an LSN.
@@ -27,8 +27,8 @@ type PeriodicDigest struct {
 }
 
 // PeriodicDigest returns the latest digest that a cluster member has taken by itself.
-func (s *Store) PeriodicDigest() PeriodicDigest {
-	if d := s.periodic.Load(); d != nil {
+func (cp *Checkpointer) PeriodicDigest() PeriodicDigest {
+	if d := cp.periodic.Load(); d != nil {
 		return *d
 	}
 	return PeriodicDigest{}
@@ -36,33 +36,33 @@ func (s *Store) PeriodicDigest() PeriodicDigest {
 
 // beginPeriodicDigest is engine.Replica.OnPeriod. It must not wait under the state lock, so it skips
 // this period if a checkpoint is being written.
-func (s *Store) beginPeriodicDigest() {
-	if !s.checkpointing.TryLock() {
+func (cp *Checkpointer) beginPeriodicDigest() {
+	if !cp.mu.TryLock() {
 		return
 	}
-	d := s.beginDigest()
-	go s.engine.Meters.Run(engine.TaskDigest, func() {
-		s.finishDigest(engine.TaskDigest, &d)
-		if s.engine.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
-			s.periodic.Store(&d)
+	d := cp.beginDigest()
+	go cp.engine.Meters.Run(engine.TaskDigest, func() {
+		cp.finishDigest(engine.TaskDigest, &d)
+		if cp.engine.Log.Wait(context.Background(), d.LSN) == nil { // or the record was never committed
+			cp.periodic.Store(&d)
 		}
 	})
 }
 
-// beginDigest fixes the state. The caller holds s.checkpointing and the state lock.
-func (s *Store) beginDigest() (d PeriodicDigest) {
-	d.LSN = s.engine.Log.Last()
-	d.Digest.Add(s.state.BeginSnapshot())
+// beginDigest fixes the state. The caller holds Checkpointer.mu and the state lock.
+func (cp *Checkpointer) beginDigest() (d PeriodicDigest) {
+	d.LSN = cp.engine.Log.Last()
+	d.Digest.Add(cp.state.BeginSnapshot())
 	return d
 }
 
-// finishDigest adds the entities, and releases s.checkpointing.
-func (s *Store) finishDigest(job engine.TaskKind, d *PeriodicDigest) {
-	defer s.checkpointing.Unlock()
-	s.engine.LockedFor(job, func() {
-		d.Digest.Add(s.state.WalkSnapshot(true, s.WalkStep, func(entries []byte) {
-			s.engine.Unlocked(func() { d.Digest.Add(entries) })
+// finishDigest adds the entities, and releases Checkpointer.mu.
+func (cp *Checkpointer) finishDigest(job engine.TaskKind, d *PeriodicDigest) {
+	defer cp.mu.Unlock()
+	cp.engine.LockedFor(job, func() {
+		d.Digest.Add(cp.state.WalkSnapshot(true, cp.WalkStep, func(entries []byte) {
+			cp.engine.Unlocked(func() { d.Digest.Add(entries) })
 		}))
-		s.state.EndSnapshot(false)
+		cp.state.EndSnapshot(false)
 	})
 }

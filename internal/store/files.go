@@ -34,7 +34,7 @@ type segmentFiles struct {
 	mu           sync.Mutex
 	damage       []string // the first maxDamage errors about damaged files
 	damagedFiles map[queend.FileID]bool
-	objectFiles  map[queend.FileID]bool // see findObjectFiles
+	objectFiles  map[queend.FileID]bool // see Objects.findFiles
 }
 
 // openFile is a file with its reader.
@@ -242,7 +242,7 @@ func (s *segmentFiles) Close() {
 // read calls fn with the reader of a pinned segment file, or of an object.
 func (s *Store) read(id queend.FileID, in intent, fn func(*segment.Reader) error) error {
 	if s.Files.InBucket(id) {
-		return s.objects.use(id, in, fn)
+		return s.Objects.use(id, in, fn)
 	}
 	return s.Files.use(id, fn)
 }
@@ -262,8 +262,8 @@ func (s *Store) ReadIfLocal(id queend.FileID, fn func(*segment.Reader) error) er
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.
 func (s *Store) FileRetired(id queend.FileID) {
-	s.Files.Retire(id, s.engine.LastLocal())
-	delete(s.lives, id)
+	s.Files.Retire(id, s.engine.Local.Last())
+	delete(s.Merger.lives, id)
 }
 
 // RunDropped evicts what is cached of a run that is no longer used.

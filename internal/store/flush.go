@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"queend"
 	"queend/dedup"
@@ -43,119 +44,139 @@ type tailSpan struct {
 	indexed   *indexedQueue // nil unless its ids go into the dedup index
 }
 
+// Flusher moves the tails of partitions from memory to segment files.
+type Flusher struct {
+	store  *Store
+	engine *engine.Engine
+	state  *state.State
+	Signal chan struct{} // receives when the tails are large enough to flush
+
+	mu           sync.Mutex      // held by the flush that runs; guards this block
+	task         engine.TaskKind // who is flushing
+	lastFlush    queend.LSN      // the last record of the last flush, or 0
+	flushedBelow queend.LSN      // earlier records have no message in a tail
+
+	// Under the state lock:
+	tails       []queend.PartitionID // partitions for the next flush (see Partition.AwaitsFlush)
+	tailSince   int64                // when the first of them was listed
+	newTails    int                  // how many of them have never been flushed
+	sealedIDs   []uint64             // generations of State.TailIDs left by a failed flush
+	flushedRuns int                  // since the start
+}
+
 func (t tailSpan) needsOwnFile() bool { return t.tail.Bytes >= ownFileBytes }
 
 // TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
 // caller holds the lock.
-func (s *Store) TailGrew(p *state.Partition) {
+func (fl *Flusher) TailGrew(p *state.Partition) {
 	if !p.AwaitsFlush {
 		p.AwaitsFlush = true
-		if len(s.tails) == 0 {
-			s.tailSince = s.engine.Now()
+		if len(fl.tails) == 0 {
+			fl.tailSince = fl.engine.Now()
 		}
-		s.tails = append(s.tails, p.ID)
+		fl.tails = append(fl.tails, p.ID)
 		if p.Flushed == p.First {
-			s.newTails++
+			fl.newTails++
 		}
 	}
-	if s.state.TailBytes.Load() > s.engine.Config.TailBytes/2 {
-		engine.Notify(s.Signal)
+	if fl.state.TailBytes.Load() > fl.engine.Config.TailBytes/2 {
+		engine.Notify(fl.Signal)
 	}
 }
 
-// FlushIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
+// RunIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
 // failed.
-func (s *Store) FlushIfDue() error {
-	s.engine.CheckDisk()
+func (fl *Flusher) RunIfDue() error {
+	fl.engine.Disk.Check()
 	due := false
-	s.engine.LockedFor(engine.TaskFlush, func() {
-		old := len(s.tails) > 0 && s.engine.Now()-s.tailSince >= s.engine.Config.SealAgeSeconds*state.Second
+	fl.engine.LockedFor(engine.TaskFlush, func() {
+		old := len(fl.tails) > 0 && fl.engine.Now()-fl.tailSince >= fl.engine.Config.SealAgeSeconds*state.Second
 		// A partition cannot be packed before its flush. Only new ones count, because steady traffic to many
 		// partitions would cause a flush every second, whose short runs take memory too.
-		burst := s.engine.StrainsMemory(s.newTails)
-		due = old || burst || s.state.TailBytes.Load() > s.engine.Config.TailBytes/2
+		burst := fl.engine.Memory.IsStrainedBy(fl.newTails)
+		due = old || burst || fl.state.TailBytes.Load() > fl.engine.Config.TailBytes/2
 	})
-	if !due && !s.engine.Tasks.Failing(engine.TaskFlush) {
+	if !due && !fl.engine.Tasks.Failing(engine.TaskFlush) {
 		return nil
 	}
-	_, err := s.flush(engine.TaskFlush)
+	_, err := fl.flush(engine.TaskFlush)
 	return err
 }
 
 // Flush moves every message that is now in a tail into synced segment files. It returns the LSN of
 // the last record that installed a flushed file, which may be of an earlier flush, or 0.
-func (s *Store) Flush() (queend.LSN, error) { return s.flush(engine.Request) }
+func (fl *Flusher) Flush() (queend.LSN, error) { return fl.flush(engine.Request) }
 
-func (s *Store) flush(job engine.TaskKind) (queend.LSN, error) {
-	return s.flushThrough(job, math.MaxUint64)
+func (fl *Flusher) flush(job engine.TaskKind) (queend.LSN, error) {
+	return fl.flushThrough(job, math.MaxUint64)
 }
 
 // flushThrough does nothing if an earlier flush has taken the messages through a record. With many partitions, an
 // extra flush would add many short runs.
-func (s *Store) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend.LSN, err error) {
-	s.flushing.Lock()
-	defer s.flushing.Unlock()
-	if record < s.flushedBelow {
-		return s.lastFlush, nil
+func (fl *Flusher) flushThrough(job engine.TaskKind, record queend.LSN) (lsn queend.LSN, err error) {
+	fl.mu.Lock()
+	defer fl.mu.Unlock()
+	if record < fl.flushedBelow {
+		return fl.lastFlush, nil
 	}
-	s.flusher = job
-	defer func() { s.engine.Report(engine.TaskFlush, err) }()
-	p := s.NewPacer(job, draining, nil)
+	fl.task = job
+	defer func() { fl.engine.Tasks.Report(engine.TaskFlush, err) }()
+	p := fl.store.NewPacer(job, draining, nil)
 	var last queend.LSN
-	s.engine.LockedFor(job, func() {
-		last = s.engine.Log.Last()
-		growth := s.state.TailBytes.Load() * state.Second / max(s.engine.Now()-s.tailSince, 1)
+	fl.engine.LockedFor(job, func() {
+		last = fl.engine.Log.Last()
+		growth := fl.state.TailBytes.Load() * state.Second / max(fl.engine.Now()-fl.tailSince, 1)
 		if growth >= fastGrowth {
 			p.policy = rushing
 		}
 	})
-	spans, drop := s.takeTails(p)
+	spans, drop := fl.takeTails(p)
 	if len(spans) == 0 {
-		s.engine.LockedFor(job, func() { s.dropTailIDs(drop) })
-		return s.lastFlush, nil
+		fl.engine.LockedFor(job, func() { fl.dropTailIDs(drop) })
+		return fl.lastFlush, nil
 	}
 	ids := newFlushBatch(spans)
-	files, err := s.writeSpans(p, spans, ids)
+	files, err := fl.writeSpans(p, spans, ids)
 	if err != nil {
-		s.restoreTails(spans, drop)
+		fl.restoreTails(spans, drop)
 		return 0, fmt.Errorf("flush: %w", err)
 	}
-	s.indexFlushed(ids)
-	s.step("segments written")
+	fl.store.IDIndex.indexFlushed(ids)
+	fl.store.step("segments written")
 	for i := range files {
-		lsn = s.install(job, &files[i], nil, func(n int) {
-			s.engine.Admission.Changed() // each record shrinks the tails, for which pushes may be waiting
+		lsn = fl.store.install(job, &files[i], nil, func(n int) {
+			fl.engine.Admission.Changed() // each record shrinks the tails, for which pushes may be waiting
 			p.Rest(n)
 		})
-		s.engine.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
+		fl.engine.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
-	s.engine.LockedFor(job, func() { s.dropTailIDs(drop) })
-	s.lastFlush, s.flushedBelow = lsn, last+1
-	s.step("flushed")
-	s.engine.Admission.Changed()
-	return lsn, s.engine.SyncLocal()
+	fl.engine.LockedFor(job, func() { fl.dropTailIDs(drop) })
+	fl.lastFlush, fl.flushedBelow = lsn, last+1
+	fl.store.step("flushed")
+	fl.engine.Admission.Changed()
+	return lsn, fl.engine.Local.Sync()
 }
 
 // takeTails returns the listed tails and clears the list. It also returns the generations of
 // State.TailIDs that these tails cover. Messages that are pushed meanwhile go into this flush or
 // the next. It rests between its holds of the lock, for the same reason as install.
-func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
+func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
-	s.engine.LockedFor(s.flusher, func() {
-		list, s.tails = s.tails, nil
-		s.newTails = 0
-		drop, s.sealedIDs = append(s.sealedIDs, s.state.TailIDs.Seal()), nil
+	fl.engine.LockedFor(fl.task, func() {
+		list, fl.tails = fl.tails, nil
+		fl.newTails = 0
+		drop, fl.sealedIDs = append(fl.sealedIDs, fl.state.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory
 	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
-		s.engine.LockedFor(s.flusher, func() {
-			for _, p := range s.state.Partitions.GetAll(part) {
+		fl.engine.LockedFor(fl.task, func() {
+			for _, p := range fl.state.Partitions.GetAll(part) {
 				p.AwaitsFlush = false
 				if p.Tail != nil {
 					spans = append(spans, tailSpan{
-						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
-						temporary: p.Tail.Bytes < shortTail && s.flushedRecently(p),
+						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: fl.store.IDIndex.indexed(p.Queue),
+						temporary: p.Tail.Bytes < shortTail && fl.flushedRecently(p),
 					})
 				}
 			}
@@ -170,53 +191,55 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 		total += spans[i].tail.Bytes
 	}
 	for i := range spans {
-		spans[i].temporary = spans[i].temporary && total < s.engine.Config.SegmentBytes/8*7
+		spans[i].temporary = spans[i].temporary && total < fl.engine.Config.SegmentBytes/8*7
 	}
 	return spans, drop
 }
 
 // flushedRecently reports whether a partition has a run in one of the last files, which the next
 // merge will combine with the file of this flush.
-func (s *Store) flushedRecently(p *state.Partition) bool {
+func (fl *Flusher) flushedRecently(p *state.Partition) bool {
 	runs := p.Runs()
-	return len(runs) > 0 && runs[len(runs)-1].File+MergeFan/2 > s.nextFile
+	return len(runs) > 0 && runs[len(runs)-1].File+MergeFan/2 > fl.store.nextFile
 }
 
 // restoreTails undoes takeTails.
-func (s *Store) restoreTails(spans []tailSpan, drop []uint64) {
-	s.engine.LockedFor(s.flusher, func() {
-		s.sealedIDs = append(s.sealedIDs, drop...)
+func (fl *Flusher) restoreTails(spans []tailSpan, drop []uint64) {
+	fl.engine.LockedFor(fl.task, func() {
+		fl.sealedIDs = append(fl.sealedIDs, drop...)
 		for i := range spans {
-			if p := spans[i].p; s.state.Partitions.Get(p.ID) == p && p.Tail != nil {
-				s.TailGrew(p)
+			if p := spans[i].p; fl.state.Partitions.Get(p.ID) == p && p.Tail != nil {
+				fl.TailGrew(p)
 			}
 		}
 	})
 }
 
 // dropTailIDs drops generations of State.TailIDs whose ids are now found in runs.
-func (s *Store) dropTailIDs(generations []uint64) {
+func (fl *Flusher) dropTailIDs(generations []uint64) {
 	for _, g := range generations {
-		s.state.TailIDs.Drop(g)
+		fl.state.TailIDs.Drop(g)
 	}
 }
 
 // writeSpans durably writes the files of a flush.
-func (s *Store) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ []writtenFile, err error) {
+func (fl *Flusher) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ []writtenFile, err error) {
 	var files []writtenFile
 	defer func() {
 		if err != nil {
-			s.discard(files...)
+			fl.store.discard(files...)
 		}
 	}()
 	// A flush that has fallen behind does not yield, because it would get little CPU time on a busy machine.
-	yields := s.NewPacer(s.flusher, yielding, func() bool { return s.headroom() == 0 || s.engine.DiskIsFull() })
+	yields := fl.store.NewPacer(fl.task, yielding, func() bool {
+		return fl.store.headroom() == 0 || fl.engine.Disk.IsFull()
+	})
 	write := func(spans []tailSpan) error {
 		if len(spans) == 0 {
 			return nil
 		}
 		fill := func(w *segment.Writer) error { return addSpans(w, yields, spans, ids) }
-		f, err := s.writeSegment(s.flusher, engine.TaskFlush, p.Rest, fill)
+		f, err := fl.store.writeSegment(fl.task, engine.TaskFlush, p.Rest, fill)
 		if err == nil {
 			for i := range spans {
 				if spans[i].temporary {

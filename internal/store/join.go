@@ -55,9 +55,9 @@ type joinState struct {
 
 // planJoin begins a join if one is due, and abandons one that has run out of room. The caller holds
 // the lock, which is released in between.
-func (s *Store) planJoin(space engine.DiskSpace) {
-	j := &s.join
-	defer func() { s.engine.Admission.SetJoining(j.merge != nil) }()
+func (mg *Merger) planJoin(space engine.DiskSpace) {
+	j := &mg.join
+	defer func() { mg.engine.Admission.SetJoining(j.merge != nil) }()
 	if space.Room <= 0 {
 		j.merge = nil // the merges that free space may need its files
 		j.err = nil   // it has been reported, and no join can clear it while the disk is full
@@ -66,88 +66,89 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 	if j.merge != nil {
 		return
 	}
-	if s.flushedRuns < j.surveyRuns && s.engine.Config.Now() < j.surveyAt {
+	if mg.store.Flusher.flushedRuns < j.surveyRuns && mg.engine.Config.Now() < j.surveyAt {
 		return
 	}
 	// A survey visits every partition and run, so it waits for a proportional number of new runs.
-	visits := s.state.Partitions.Len() + s.countRuns()
-	*j = joinState{surveyRuns: s.flushedRuns + visits/16 + 1, surveyAt: s.engine.Config.Now() + surveyInterval}
+	visits := mg.state.Partitions.Len() + mg.countRuns()
+	*j = joinState{surveyRuns: mg.store.Flusher.flushedRuns + visits/16 + 1, surveyAt: mg.engine.Config.Now() +
+		surveyInterval}
 	for _, tier := range joinTiers {
-		if j.merge = s.chooseJoin(tier, space.Room/2); j.merge != nil {
+		if j.merge = mg.chooseJoin(tier, space.Room/2); j.merge != nil {
 			return
 		}
 	}
 }
 
 // continueJoin writes the next file of the running join, which ends with its first error.
-func (s *Store) continueJoin() error {
-	m := s.join.merge
-	done, err := s.advance(m)
+func (mg *Merger) continueJoin() error {
+	m := mg.join.merge
+	done, err := mg.advance(m)
 	if err != nil {
 		err = fmt.Errorf("join of %d segment files: %w", len(m.files), err)
-		s.join = joinState{surveyRuns: math.MaxInt, surveyAt: s.engine.Config.Now() + engine.RetryAfter, err: err}
+		mg.join = joinState{surveyRuns: math.MaxInt, surveyAt: mg.engine.Config.Now() + engine.RetryAfter, err: err}
 	} else if done {
-		s.join = joinState{}
-		s.engine.Config.Log.Info("runs joined", "files", len(m.files))
+		mg.join = joinState{}
+		mg.engine.Config.Log.Info("runs joined", "files", len(m.files))
 	}
 	return err
 }
 
 // creditJoin lets flushes add half as many runs as the running join has copied, so that it catches up.
 // Long runs count once for every 4 KiB, or a join of those would all but stop the pushes.
-func (s *Store) creditJoin(part *mergePart) {
-	s.engine.Admission.AddJoinLag(-max(int64(len(part.sources)), part.bytes/(4<<10)) * runMemory / 2)
+func (mg *Merger) creditJoin(part *mergePart) {
+	mg.engine.Admission.AddJoinLag(-max(int64(len(part.sources)), part.bytes/(4<<10)) * runMemory / 2)
 }
 
 // chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.
-func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
-	catalog := s.state.Catalog.Files
-	short := min(tier.runBytes, s.engine.Config.SegmentBytes/4) // no run grows beyond a file
-	files := slices.DeleteFunc(s.soundFiles(), func(id queend.FileID) bool {
+func (mg *Merger) chooseJoin(tier joinTier, room int64) *merge {
+	catalog := mg.state.Catalog.Files
+	short := min(tier.runBytes, mg.engine.Config.SegmentBytes/4) // no run grows beyond a file
+	files := slices.DeleteFunc(mg.soundFiles(), func(id queend.FileID) bool {
 		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs)
 	})
-	for _, w := range s.windowsOf(files) {
+	for _, w := range mg.windowsOf(files) {
 		factor := tier.factor
-		if w.end < s.engine.Now() { // it gets no more files, so there is no better moment to wait for
+		if w.end < mg.engine.Now() { // it gets no more files, so there is no better moment to wait for
 			factor = min(factor, joinTiers[1].factor)
 		}
-		if m := s.joinOf(w.files, factor, room); m != nil {
+		if m := mg.joinOf(w.files, factor, room); m != nil {
 			return m
 		}
 	}
-	if int64(s.countRuns())*runMemory > windowedTails*s.engine.Config.TailBytes {
-		return s.joinOf(slices.DeleteFunc(files, s.endsSoon), tier.factor, room)
+	if int64(mg.countRuns())*runMemory > windowedTails*mg.engine.Config.TailBytes {
+		return mg.joinOf(slices.DeleteFunc(files, mg.endsSoon), tier.factor, room)
 	}
 	return nil
 }
 
-func (s *Store) countRuns() (runs int) {
-	for _, f := range s.state.Catalog.Files {
+func (mg *Merger) countRuns() (runs int) {
+	for _, f := range mg.state.Catalog.Files {
 		runs += f.Runs
 	}
 	return runs
 }
 
 // joinOf is chooseJoin for the files of one window.
-func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
-	catalog := s.state.Catalog.Files
+func (mg *Merger) joinOf(files []queend.FileID, factor int, room int64) *merge {
+	catalog := mg.state.Catalog.Files
 	if len(files) < factor { // adjacent runs are in different files
 		return nil
 	}
-	all := s.survey(files, fragmentedOnly)
+	all := mg.survey(files, fragmentedOnly)
 	files = nil
 	for i, id := range all.files { // the files of partitions that are no longer written would only be copied
 		if 2*all.neighbours[i] >= catalog[id].Runs {
 			files = append(files, id)
 		}
 	}
-	all = s.narrow(all, files)
+	all = mg.narrow(all, files)
 	if !all.divides(factor) {
 		return nil
 	}
 	// If not all files fit, then joining the oldest or else the newest is better than nothing.
 	for _, order := range []iter.Seq2[int, queend.FileID]{slices.All(files), slices.Backward(files)} {
-		if found := s.narrow(all, s.fitOneJoin(order, room)); found.divides(2) {
+		if found := mg.narrow(all, mg.fitOneJoin(order, room)); found.divides(2) {
 			found.overdue = all.divides(factor * 3 / 2)
 			return &found.merge
 		}
@@ -156,9 +157,9 @@ func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
 }
 
 // fitOneJoin returns as many of the first files as fit into room bytes, in ascending order.
-func (s *Store) fitOneJoin(files iter.Seq2[int, queend.FileID], room int64) (ids []queend.FileID) {
+func (mg *Merger) fitOneJoin(files iter.Seq2[int, queend.FileID], room int64) (ids []queend.FileID) {
 	for _, id := range files {
-		if room -= s.state.Catalog.Files[id].LiveBytes(); room < 0 || len(ids) == joinFiles {
+		if room -= mg.state.Catalog.Files[id].LiveBytes(); room < 0 || len(ids) == joinFiles {
 			break
 		}
 		ids = append(ids, id)
@@ -187,39 +188,39 @@ const (
 
 // survey finds the runs of some files in the partitions. The result is empty if the runs take too
 // little memory to be worth a join, which is a quarter of the size of a file, or a sixteenth of a small memory limit.
-func (s *Store) survey(files []queend.FileID, scope surveyScope) *survey {
+func (mg *Merger) survey(files []queend.FileID, scope surveyScope) *survey {
 	runs := int64(0)
 	for _, id := range files {
-		runs += int64(s.state.Catalog.Files[id].Runs)
+		runs += int64(mg.state.Catalog.Files[id].Runs)
 	}
-	worth := s.engine.Config.SegmentBytes / 4
-	if s.engine.Config.MemoryBytes > 0 {
-		worth = min(worth, s.engine.Config.MemoryBytes/16)
+	worth := mg.engine.Config.SegmentBytes / 4
+	if mg.engine.Config.MemoryBytes > 0 {
+		worth = min(worth, mg.engine.Config.MemoryBytes/16)
 	}
 	if runs*runMemory < worth {
 		return &survey{}
 	}
-	return s.findRuns(files, scope)
+	return mg.findRuns(files, scope)
 }
 
 // findRuns is survey for any number of runs. The caller holds the lock, which is released in between.
-func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
+func (mg *Merger) findRuns(files []queend.FileID, scope surveyScope) *survey {
 	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
 	all := fileLife{oldest: state.Never, first: math.MaxInt64}
 	for _, id := range files {
-		l := s.lifeOf(id)
+		l := mg.lifeOf(id)
 		all.oldest, all.newest = min(all.oldest, l.oldest), max(all.newest, l.newest)
 		all.first, all.last = min(all.first, l.first), max(all.last, l.last)
 	}
-	pacer, visited := s.NewPacer(engine.TaskMerge, Share, s.engine.Admission.JoinLags), 0
+	pacer, visited := mg.store.NewPacer(engine.TaskMerge, Share, mg.engine.Admission.JoinLags), 0
 	charge := func(visits int) {
 		visited += visits
 		if visited >= runStep {
 			visited = 0
-			s.engine.Unlocked(func() { pacer.Rest(0) })
+			mg.engine.Unlocked(func() { pacer.Rest(0) })
 		}
 	}
-	for page := range s.state.Partitions.PagesFrom(all.first) {
+	for page := range mg.state.Partitions.PagesFrom(all.first) {
 		if page.First > all.last {
 			break
 		}
@@ -227,7 +228,7 @@ func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
 			page.All &^= page.Compact
 			v.partial = true
 		}
-		for p := range s.state.Partitions.Views(state.InPage(page.First, page.All)) {
+		for p := range mg.state.Partitions.Views(state.InPage(page.First, page.All)) {
 			runs := p.Runs()[p.Runs().SinceTime(all.oldest):]
 			runs = runs[:runs.SinceTime(all.newest+1)]
 			v.add(p.ID, runs)
@@ -264,9 +265,9 @@ func (v *survey) add(p queend.PartitionID, runs index.Runs) {
 }
 
 // narrow returns the survey of some files of v.
-func (s *Store) narrow(v *survey, files []queend.FileID) *survey {
+func (mg *Merger) narrow(v *survey, files []queend.FileID) *survey {
 	if len(files) == len(v.files) && !v.partial {
 		return v
 	}
-	return s.survey(files, allPartitions)
+	return mg.survey(files, allPartitions)
 }

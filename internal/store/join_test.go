@@ -51,7 +51,7 @@ func (r *joinRig) settle() int {
 	r.Helper()
 	for range 20 {
 		before := r.nextFile
-		r.must(r.MergeIfDue())
+		r.must(r.Merger.RunIfDue())
 		if r.nextFile == before {
 			r.must(r.engine.AwaitSynced(r.Store.engine.Log.Last()))
 			r.DeleteRetiredFiles()
@@ -128,9 +128,9 @@ func TestADirectoryOfShortRunsHeals(t *testing.T) {
 func TestAJoinGoesOnAfterACrash(t *testing.T) {
 	r := newJoinRig(t)
 	r.rounds(30)
-	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
-	r.must(r.continueJoin())
-	assert.Assert(t, r.join.merge != nil, "the join has only one file")
+	r.engine.Locked(func() { r.Merger.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+	r.must(r.Merger.continueJoin())
+	assert.Assert(t, r.Merger.join.merge != nil, "the join has only one file")
 	r.crash()
 	r.open(r.engine.Config)
 	r.wantAllMessages()
@@ -173,11 +173,11 @@ func TestAJoinTakesAtMostHalfOfTheRoom(t *testing.T) {
 	assert.Equal(t, r.settle(), 30*joinPartitions)
 
 	r.time.Add(surveyInterval)
-	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 11 * file}) })
-	assert.DeepEqual(t, r.join.merge.files, []queend.FileID{1, 2, 3, 4, 5})
+	r.engine.Locked(func() { r.Merger.planJoin(engine.DiskSpace{Room: 11 * file}) })
+	assert.DeepEqual(t, r.Merger.join.merge.files, []queend.FileID{1, 2, 3, 4, 5})
 	r.setRoom(0)
 	assert.Equal(t, r.settle(), 30*joinPartitions)
-	assert.Assert(t, r.join.merge == nil)
+	assert.Assert(t, r.Merger.join.merge == nil)
 
 	r.time.Add(surveyInterval)
 	r.setRoom(11 * file)
@@ -190,8 +190,8 @@ func TestAFailedJoinIsReportedUntilItIsTriedWithoutTheDamagedFile(t *testing.T) 
 	r.rounds(20)
 	path := r.dir.Segment(5)
 	r.must(os.Rename(path, path+".away"))
-	assert.ErrorContains(t, r.MergeIfDue(), path)
-	assert.ErrorContains(t, r.MergeIfDue(), path)
+	assert.ErrorContains(t, r.Merger.RunIfDue(), path)
+	assert.ErrorContains(t, r.Merger.RunIfDue(), path)
 	r.time.Add(engine.RetryAfter)
 	assert.Equal(t, r.settle(), 3*joinPartitions)
 	r.must(os.Rename(path+".away", path))
@@ -203,9 +203,9 @@ func TestAFailedJoinIsNotReportedWhileThereIsNoRoomToRetry(t *testing.T) {
 	r.rounds(20)
 	path := r.dir.Segment(5)
 	r.must(os.Remove(path))
-	assert.ErrorContains(t, r.MergeIfDue(), path)
+	assert.ErrorContains(t, r.Merger.RunIfDue(), path)
 	r.setRoom(0)
-	assert.NilError(t, r.MergeIfDue())
+	assert.NilError(t, r.Merger.RunIfDue())
 }
 
 func TestTheNewestFilesAreJoinedIfTheOldestGainNothing(t *testing.T) {
@@ -219,7 +219,7 @@ func TestTheNewestFilesAreJoinedIfTheOldestGainNothing(t *testing.T) {
 	room := r.stored().SegmentBytes
 	r.rounds(10)
 	r.engine.Locked(func() {
-		m := r.chooseJoin(joinTiers[0], room)
+		m := r.Merger.chooseJoin(joinTiers[0], room)
 		assert.Assert(t, m.reads(r.nextFile))
 	})
 }
@@ -269,7 +269,7 @@ func TestAFileIsNotRetiredWhileAFlushInstallsIt(t *testing.T) {
 			})
 		case "runs announced":
 			r.OnStep = nil
-			r.must(r.MergeIfDue())
+			r.must(r.Merger.RunIfDue())
 		}
 	}
 	r.mustFlush()
@@ -282,7 +282,7 @@ func TestOnlyAJoinThatHasFallenBehindDoesNotRest(t *testing.T) {
 	r := newJoinRig(t)
 	overdueAfter := func(rounds int) (overdue bool) {
 		r.rounds(rounds)
-		r.engine.Locked(func() { overdue = r.chooseJoin(joinTiers[0], 1<<30).overdue })
+		r.engine.Locked(func() { overdue = r.Merger.chooseJoin(joinTiers[0], 1<<30).overdue })
 		return overdue
 	}
 	assert.Assert(t, !overdueAfter(8))

@@ -19,7 +19,7 @@ func newLagRig(t *testing.T) *joinRig {
 	r := newJoinRig(t, func(c *engine.Config) { c.AdmitBytes, c.TailBytes = 2*flush, 2*flush })
 	r.rounds(20)
 	assert.Assert(t, r.engine.Admission.Fits(2*flush), "flushes count although no join runs")
-	r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+	r.engine.Locked(func() { r.Merger.planJoin(engine.DiskSpace{Room: 1 << 30}) })
 	r.rounds(1)
 	assert.Assert(t, r.engine.Admission.Fits(2*flush), "a single flush counts")
 	return r
@@ -30,20 +30,20 @@ func TestPushesWaitForAJoinThatFallsBehind(t *testing.T) {
 	r.rounds(2)
 	assert.Assert(t, !r.engine.Admission.Fits(1))
 	admitted := r.waitingPush()
-	r.must(r.continueJoin())
-	assert.Assert(t, r.join.merge != nil)
+	r.must(r.Merger.continueJoin())
+	assert.Assert(t, r.Merger.join.merge != nil)
 	assert.NilError(t, <-admitted)
 }
 
 func TestRunsStayBoundedIfFlushesAreFasterThanJoins(t *testing.T) {
 	r := newLagRig(t)
 	for r.pushed["0"] < 200 {
-		r.engine.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+		r.engine.Locked(func() { r.Merger.planJoin(engine.DiskSpace{Room: 1 << 30}) })
 		for i := 0; i < 10 && r.engine.Admission.Fits(1); i++ {
 			r.rounds(1)
 		}
-		if r.join.merge != nil {
-			r.must(r.continueJoin())
+		if r.Merger.join.merge != nil {
+			r.must(r.Merger.continueJoin())
 		}
 		runs := r.stored().SegmentRuns
 		assert.Assert(t, runs < 30*joinPartitions, "%d runs", runs)
@@ -56,7 +56,7 @@ func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 		"no room":  func(r *joinRig) { r.setRoom(0); r.settle() },
 		"failed": func(r *joinRig) {
 			r.must(os.Remove(r.dir.Segment(5)))
-			assert.Assert(r.T, r.MergeIfDue() != nil)
+			assert.Assert(r.T, r.Merger.RunIfDue() != nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,8 +94,8 @@ func TestMergesRestOnlyForRequestsWhileAJoinLags(t *testing.T) {
 			var rested int64
 			r.rest = func(d int64) { rested += d }
 			r.engine.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
-			r.join.merge.overdue = false
-			r.must(r.continueJoin())
+			r.Merger.join.merge.overdue = false
+			r.must(r.Merger.continueJoin())
 			assert.Equal(t, rested == 0, lags, "rests of %d us", rested)
 		})
 	}
@@ -112,7 +112,7 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 			r.engine.Admission.SetJoining(false) // forgets the lag of these flushes
 			r.engine.Admission.SetJoining(true)
 			r.engine.Admission.AddJoinLag(lag)
-			join := r.join.merge
+			join := r.Merger.join.merge
 			left := len(join.partitions)
 			var turns []string
 			r.OnStep = func(step string) {
@@ -121,7 +121,7 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 					left = len(join.partitions)
 				}
 			}
-			r.must(r.MergeIfDue())
+			r.must(r.Merger.RunIfDue())
 			assert.Equal(t, strings.Join(turns[:4], " "), want)
 		})
 	}
@@ -131,7 +131,7 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 func (r *storeRig) waitingPush() <-chan error {
 	admitted := make(chan error, 1)
 	go func() {
-		release, err := r.engine.Admit(r.T.Context(), 1)
+		release, err := r.engine.Admission.Admit(r.T.Context(), 1)
 		if err == nil {
 			release()
 		}

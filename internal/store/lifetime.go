@@ -42,48 +42,48 @@ type fileLife struct {
 }
 
 // lifetimeOf assumes that the groups of a partition keep up.
-func (s *Store) lifetimeOf(p *state.Partition) lifetime {
+func (mg *Merger) lifetimeOf(p *state.Partition) lifetime {
 	if !p.Listed {
 		return lifetime{forever, forever}
 	}
 	limits := state.RetentionOf(&p.Queue.Options)
 	payloads := min(cmp.Or(limits.Any, forever), cmp.Or(limits.Completed, forever))
-	return lifetime{payloads, max(payloads, s.IDWindow(p))}
+	return lifetime{payloads, max(payloads, mg.store.IDWindow(p))}
 }
 
 // noteRun adds a run to the life of its file.
-func (s *Store) noteRun(p *state.Partition, run *index.Run) {
-	l := s.lives[run.File]
+func (mg *Merger) noteRun(p *state.Partition, run *index.Run) {
+	l := mg.lives[run.File]
 	if l == nil {
 		l = &fileLife{oldest: run.LastTime, began: run.LastTime, first: p.ID, bytes: map[lifetime]int64{}}
-		s.lives[run.File] = l
+		mg.lives[run.File] = l
 	}
 	l.oldest, l.newest = min(l.oldest, run.LastTime), max(l.newest, run.LastTime)
 	l.began = min(l.began, run.LastTime)
 	l.first, l.last = min(l.first, p.ID), max(l.last, p.ID)
 	l.runs++
-	l.bytes[s.lifetimeOf(p)] += int64(run.Bytes)
+	l.bytes[mg.lifetimeOf(p)] += int64(run.Bytes)
 }
 
 // inheritAge gives a merged file the beginning of its sources, which the ends of its long runs do not show.
-func (s *Store) inheritAge(merged queend.FileID, sources []queend.FileID) {
+func (mg *Merger) inheritAge(merged queend.FileID, sources []queend.FileID) {
 	for _, id := range sources {
-		if l, source := s.lives[merged], s.lives[id]; l != nil && source != nil {
+		if l, source := mg.lives[merged], mg.lives[id]; l != nil && source != nil {
 			l.began = min(l.began, source.began)
 		}
 	}
 }
 
 // lifeOf returns the life of a file, all of whose runs must be installed.
-func (s *Store) lifeOf(id queend.FileID) *fileLife {
-	l := s.lives[id]
+func (mg *Merger) lifeOf(id queend.FileID) *fileLife {
+	l := mg.lives[id]
 	if l == nil {
 		return &fileLife{usual: lifetime{forever, forever}} // it has no runs
 	}
 	if l.bytes != nil {
 		l.usual, l.bytes = usualLifetime(l.bytes), nil
 	}
-	if s.isOverdue(l.newest + l.usual.runs) {
+	if mg.isOverdue(l.newest + l.usual.runs) {
 		l.usual = lifetime{forever, forever}
 	}
 	return l
@@ -105,32 +105,32 @@ func usualLifetime(bytes map[lifetime]int64) (usual lifetime) {
 }
 
 // NoteRetention records when the last complete round of retention began. The caller holds the lock.
-func (s *Store) NoteRetention(began int64) { s.retainedAt = began }
+func (mg *Merger) NoteRetention(began int64) { mg.retainedAt = began }
 
 // isOverdue reports whether retention should have removed what expires at a time. The margin is for a follower, which
 // waits for the rounds of its leader.
-func (s *Store) isOverdue(expiry int64) bool {
-	return s.retainedAt > expiry+2*s.engine.Config.RetentionMS*state.Millisecond
+func (mg *Merger) isOverdue(expiry int64) bool {
+	return mg.retainedAt > expiry+2*mg.engine.Config.RetentionMS*state.Millisecond
 }
 
 func (l *fileLife) window() int64 { return l.usual.runs / windowsPerLife }
 
 // endsSoon reports whether a file is in the last window of its life.
-func (s *Store) endsSoon(id queend.FileID) bool {
-	l := s.lifeOf(id)
-	return s.engine.Now() >= l.newest+l.usual.runs-l.window()
+func (mg *Merger) endsSoon(id queend.FileID) bool {
+	l := mg.lifeOf(id)
+	return mg.engine.Now() >= l.newest+l.usual.runs-l.window()
 }
 
 // shrinksSoon reports whether a short wait would spare a merge the payloads of a file, or all of it. The wait is
 // shorter still for a file that is mostly dead.
-func (s *Store) shrinksSoon(f *index.File) bool {
-	l, longest := s.lifeOf(f.ID), forever
+func (mg *Merger) shrinksSoon(f *index.File) bool {
+	l, longest := mg.lifeOf(f.ID), forever
 	if f.LiveBytes() < f.Bytes/4 {
-		longest = s.engine.Config.SealAgeSeconds * state.Second
+		longest = mg.engine.Config.SealAgeSeconds * state.Second
 	}
 	isEnding := func(life int64) bool {
 		end := l.newest + life
-		return s.engine.Now() >= end-min(life/windowsPerLife, longest) && !s.isOverdue(end)
+		return mg.engine.Now() >= end-min(life/windowsPerLife, longest) && !mg.isOverdue(end)
 	}
 	return isEnding(l.usual.payloads) || isEnding(l.usual.runs)
 }
@@ -142,13 +142,13 @@ type timeWindow struct {
 }
 
 // windowsOf divides files into windows, the oldest first. It leaves out those that end soon.
-func (s *Store) windowsOf(files []queend.FileID) (windows []timeWindow) {
-	files = slices.DeleteFunc(slices.Clone(files), s.endsSoon)
+func (mg *Merger) windowsOf(files []queend.FileID) (windows []timeWindow) {
+	files = slices.DeleteFunc(slices.Clone(files), mg.endsSoon)
 	slices.SortStableFunc(files, func(a, b queend.FileID) int {
-		return cmp.Compare(s.lifeOf(a).began, s.lifeOf(b).began)
+		return cmp.Compare(mg.lifeOf(a).began, mg.lifeOf(b).began)
 	})
 	for _, id := range files {
-		l, n := s.lifeOf(id), len(windows)
+		l, n := mg.lifeOf(id), len(windows)
 		if n == 0 || !windows[n-1].fits(l) {
 			windows = append(windows, timeWindow{began: l.began, end: state.Never})
 		}

@@ -104,7 +104,7 @@ func TestFilesThatOutliveTheirForecastAreJoined(t *testing.T) {
 	assert.Equal(t, r.settle(), 16*joinPartitions)
 	r.time.Add(r.life)
 	assert.Equal(t, r.settle(), 16*joinPartitions, "retention is only late")
-	r.NoteRetention(r.time.Add(surveyInterval))
+	r.Merger.NoteRetention(r.time.Add(surveyInterval))
 	assert.Equal(t, r.settle(), joinPartitions)
 	r.wantAllMessages()
 }
@@ -142,7 +142,7 @@ func TestTheLastRunsOfAWideFileAreFoundWithoutItsFooter(t *testing.T) {
 		}
 		r.engine.Commit(rec)
 	})
-	found, err := r.partitionsIn(r.state.Catalog.IDs())
+	found, err := r.Merger.partitionsIn(r.state.Catalog.IDs())
 	r.must(err)
 	assert.DeepEqual(t, found, []queend.PartitionID{first.ID, last.ID})
 }
@@ -166,12 +166,12 @@ func TestJoinsCrossWindowsWhenRunsTakeMuchMemory(t *testing.T) {
 func TestARebuildWaitsForNoFileToExpire(t *testing.T) {
 	r := newAgingRig(t, 20)
 	r.expireMostOfAFile()
-	r.must(r.CheckpointNow(true, false))
+	r.must(r.Checkpointer.Run(true, false))
 	before, last := r.stored().SegmentBytes, r.Store.engine.Log.Last()
 	r.crash()
 	rebuild, err := OpenRebuild(r.engine.Config, last)
 	assert.NilError(t, err)
-	assert.NilError(t, rebuild.MergeIfDue())
+	assert.NilError(t, rebuild.Merger.RunIfDue())
 	assert.NilError(t, rebuild.Finish())
 	r.open(r.engine.Config)
 	assert.Assert(t, r.stored().SegmentBytes < before/2)

@@ -163,7 +163,7 @@ func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi quee
 // FindNew is Find for an id that probably does not exist, as in duplicate detection. hash is its
 // segment.Hash. It reads no object.
 func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
-	w, q := want(txn, hash, since), l.store.indexed(p.Queue)
+	w, q := want(txn, hash, since), l.store.IDIndex.indexed(p.Queue)
 	if q.covers(since) {
 		q.used = since + q.window
 		return l.search(p, &w, lo, hi, q)
@@ -172,15 +172,15 @@ func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since in
 	if p.Queue.ByName.Len() > widePartitions && p.Flushed == p.First {
 		w.searches += 2 // the first flush would make every push read a run, until the index is built
 	}
-	l.store.indexDemand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one
+	l.store.IDIndex.demand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one
 	return m, ready
 }
 
 // PrefetchIDs speeds up FindNew for the ids with these values of dedup.Hash. The caller holds the lock.
 func (s *Store) PrefetchIDs(hashes []uint64) {
 	s.state.TailIDs.Prefetch(hashes)
-	if s.index != nil {
-		s.index.Prefetch(hashes)
+	if s.IDIndex.index != nil {
+		s.IDIndex.index.Prefetch(hashes)
 	}
 }
 

@@ -78,7 +78,7 @@ func (l *IDLookup) loadIndexReads() {
 		var err error
 		read.candidates, err = read.queue.index.Find(nil, key.hash)
 		read.done = err == nil
-		l.store.failIndex(l.job, read.queue.index, err)
+		l.store.IDIndex.fail(l.job, read.queue.index, err)
 	}
 	l.indexPending = l.indexPending[:0]
 }

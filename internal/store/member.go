@@ -71,7 +71,7 @@ func (s *Store) BecomeMember() error {
 
 // createJournal puts the two logs of a member in the place of a single node's, which has been closed.
 func (s *Store) createJournal() (err error) {
-	c, after := s.logConfig(s.dir.Journal()), datadir.JournalPosition(s.checkpoints.serial)
+	c, after := s.logConfig(s.dir.Journal()), datadir.JournalPosition(s.Checkpointer.serial)
 	if err := datadir.CreateJournal(c, after); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *Store) createJournal() (err error) {
 // replaceChains leaves two checkpoints of all the state, and nothing to replay.
 func (s *Store) replaceChains() error {
 	for range 2 {
-		if err := s.CheckpointNow(true, true); err != nil {
+		if err := s.Checkpointer.Run(true, true); err != nil {
 			return err
 		}
 	}
@@ -131,10 +131,10 @@ func (s *Store) joinLogs(
 const joinBytes = 4 << 20
 
 // EndTasks waits for a checkpoint that a request has started, and refuses further ones and all reads
-// of segment files. After that and Engine.StopBackground, another store may open the directory (CL6).
+// of segment files. After that and Tasks.Stop, another store may open the directory (CL6).
 func (s *Store) EndTasks() {
-	s.checkpointing.Lock()
-	defer s.checkpointing.Unlock()
-	s.checkpoints.ended = true
+	s.Checkpointer.mu.Lock()
+	defer s.Checkpointer.mu.Unlock()
+	s.Checkpointer.ended = true
 	s.Files.end()
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
+	"sync"
 
 	"queend"
 	"queend/index"
@@ -30,57 +31,75 @@ const (
 	mergeFiles = 64
 	// smallestTier is the live size below which all files are in the same tier.
 	smallestTier = 256 << 10
-	// mergesPerRound bounds one call of MergeIfDue.
+	// mergesPerRound bounds one call of RunIfDue.
 	mergesPerRound = 32
 )
 
-// MergeIfDue retires unused files, and merges files as long as that is worthwhile.
-func (s *Store) MergeIfDue() (err error) {
-	s.merging.Lock()
-	defer s.merging.Unlock()
+// Merger rewrites segment files: to merge small ones, join the runs of a partition, and drop what is removed, erased
+// or damaged.
+type Merger struct {
+	store  *Store
+	engine *engine.Engine
+	state  *state.State
+
+	mu        sync.Mutex // held by the merge that runs; guards this block
+	join      joinState
+	salvageAt map[queend.FileID]int64 // when each damaged file has its next salvage
+	redactor  Redactor                // of the scrub that is rewriting files, or nil
+
+	// Under the state lock:
+	smallMergedAt int64 // when old small files were last merged
+	lives         map[queend.FileID]*fileLife
+	retainedAt    int64 // see NoteRetention
+}
+
+// RunIfDue retires unused files, and merges files as long as that is worthwhile.
+func (mg *Merger) RunIfDue() (err error) {
+	mg.mu.Lock()
+	defer mg.mu.Unlock()
 	defer func() {
-		err = cmp.Or(err, s.engine.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
+		err = cmp.Or(err, mg.engine.Local.Sync(), mg.join.err) // also for the records of retention, which does not wait
 		if err != nil {
-			s.engine.Admission.SetJoining(false) // the join waits for the retry too
+			mg.engine.Admission.SetJoining(false) // the join waits for the retry too
 		}
 	}()
 	for round := range mergesPerRound {
-		space, unknown := engine.MeasureDisk(&s.engine.Config)
+		space, unknown := engine.MeasureDisk(&mg.engine.Config)
 		if unknown != nil {
-			s.engine.Report(engine.TaskDiskCheck, unknown)
+			mg.engine.Tasks.Report(engine.TaskDiskCheck, unknown)
 		}
 		var files []queend.FileID
 		var damaged *merge
-		s.engine.LockedFor(engine.TaskMerge, func() {
-			s.dropUnused()
-			s.planJoin(space)
-			damaged = s.chooseSalvage(space.Free / 2)
-			files = s.chooseMerge(space)
+		mg.engine.LockedFor(engine.TaskMerge, func() {
+			mg.dropUnused()
+			mg.planJoin(space)
+			damaged = mg.chooseSalvage(space.Free / 2)
+			files = mg.chooseMerge(space)
 		})
-		joinsTurn := round == 0 || round%2 == 0 && s.engine.Admission.JoinLags() // other merges cannot stop a join
+		joinsTurn := round == 0 || round%2 == 0 && mg.engine.Admission.JoinLags() // other merges cannot stop a join
 		switch {
 		case damaged != nil:
-			err = s.salvage(damaged)
-		case s.join.merge != nil && (len(files) == 0 || joinsTurn):
-			err = s.continueJoin()
+			err = mg.salvage(damaged)
+		case mg.join.merge != nil && (len(files) == 0 || joinsTurn):
+			err = mg.continueJoin()
 		case len(files) > 0:
-			err = s.mergeAll(files)
+			err = mg.mergeAll(files)
 		default:
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		s.step("merged")
+		mg.store.step("merged")
 	}
 	return nil
 }
 
 // mergeAll runs a merge of some files to its end.
-func (s *Store) mergeAll(files []queend.FileID) error {
-	partitions, err := s.partitionsIn(files)
+func (mg *Merger) mergeAll(files []queend.FileID) error {
+	partitions, err := mg.partitionsIn(files)
 	if err == nil {
-		err = s.finish(&merge{files: files, partitions: partitions})
+		err = mg.finish(&merge{files: files, partitions: partitions})
 	}
 	if err != nil {
 		return fmt.Errorf("merge of segment files %v: %w", files, err)
@@ -89,9 +108,9 @@ func (s *Store) mergeAll(files []queend.FileID) error {
 }
 
 // finish writes all that is left of a merge.
-func (s *Store) finish(m *merge) (err error) {
+func (mg *Merger) finish(m *merge) (err error) {
 	for done := false; err == nil && !done; {
-		done, err = s.advance(m)
+		done, err = mg.advance(m)
 	}
 	return err
 }
@@ -101,15 +120,15 @@ const footerCost = 8
 
 // partitionsIn returns the partitions that may have runs in some files, in ascending order. It reads the footers,
 // unless their unused entries would take longer than a walk over all partitions.
-func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
+func (mg *Merger) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
 	var found *survey
-	s.engine.LockedFor(engine.TaskMerge, func() {
+	mg.engine.LockedFor(engine.TaskMerge, func() {
 		gone := 0
 		for _, id := range files {
-			gone += s.lifeOf(id).runs - s.state.Catalog.Files[id].Runs
+			gone += mg.lifeOf(id).runs - mg.state.Catalog.Files[id].Runs
 		}
-		if gone*footerCost > s.state.Partitions.Len()+runStep {
-			found = s.findRuns(files, allPartitions)
+		if gone*footerCost > mg.state.Partitions.Len()+runStep {
+			found = mg.findRuns(files, allPartitions)
 		}
 	})
 	if found != nil {
@@ -117,7 +136,7 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 	}
 	var ids []queend.PartitionID
 	for _, id := range files {
-		err := s.Files.use(id, func(r *segment.Reader) error {
+		err := mg.store.Files.use(id, func(r *segment.Reader) error {
 			return r.Entries(func(e segment.Entry) error {
 				ids = append(ids, e.Partition)
 				return nil
@@ -132,65 +151,65 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 }
 
 // dropUnused retires the files whose runs no partition uses.
-func (s *Store) dropUnused() {
-	rec := s.engine.BeginLocal()
-	for _, id := range s.installedFiles() {
-		if s.state.Catalog.Files[id].Runs == 0 {
+func (mg *Merger) dropUnused() {
+	rec := mg.engine.Local.Begin()
+	for _, id := range mg.store.installedFiles() {
+		if mg.state.Catalog.Files[id].Runs == 0 {
 			rec.Add(&state.FileGone{ID: id})
 		}
 	}
-	s.engine.CommitLocal(rec)
+	mg.engine.Local.Commit(rec)
 }
 
 // chooseMerge returns the files to merge next: those that are half dead, or else a full tier, or
 // none.
-func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
+func (mg *Merger) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	var dead []queend.FileID
 	tiers := map[int][]queend.FileID{}
-	for _, id := range s.soundFiles() {
-		switch f := s.state.Catalog.Files[id]; {
-		case s.join.merge.reads(id):
+	for _, id := range mg.soundFiles() {
+		switch f := mg.state.Catalog.Files[id]; {
+		case mg.join.merge.reads(id):
 		case 2*(f.Dead+f.ExpiredIDs) >= f.Bytes:
-			if s.isSmall(f) || s.engine.DiskIsTight() || !s.shrinksSoon(f) {
+			if mg.isSmall(f) || mg.engine.Disk.IsTight() || !mg.shrinksSoon(f) {
 				dead = append(dead, id)
 			}
-		case f.LiveBytes() >= s.engine.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
+		case f.LiveBytes() >= mg.engine.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).
-		case s.awaitsJoin(f), f.Runs >= s.runsPerFile()/2:
-		case f.MergedBytes() < s.engine.Config.SegmentBytes/2:
+		case mg.awaitsJoin(f), f.Runs >= mg.runsPerFile()/2:
+		case f.MergedBytes() < mg.engine.Config.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.MergedBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], id)
 		}
 	}
-	if files := s.fitOneMerge(dead, space.Free/2); len(files) > 0 {
+	if files := mg.fitOneMerge(dead, space.Free/2); len(files) > 0 {
 		return files
 	}
-	tidying := s.engine.Now()-s.smallMergedAt >= s.engine.Config.SealAgeSeconds*state.Second
+	tidying := mg.engine.Now()-mg.smallMergedAt >= mg.engine.Config.SealAgeSeconds*state.Second
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
-		if files := s.chooseInTier(tiers[tier], tidying, space.Room/2); files != nil {
+		if files := mg.chooseInTier(tiers[tier], tidying, space.Room/2); files != nil {
 			return files
 		}
 	}
 	if tidying {
-		s.smallMergedAt = s.engine.Now()
+		mg.smallMergedAt = mg.engine.Now()
 	}
 	return nil
 }
 
 // chooseInTier returns the files of a window that fill a tier, or nil. While tidying, two are enough if a merge of
 // them is cheap, or if no more seem to come.
-func (s *Store) chooseInTier(tier []queend.FileID, tidying bool, room int64) []queend.FileID {
-	isLarge := func(id queend.FileID) bool { return !s.isSmall(s.state.Catalog.Files[id]) }
+func (mg *Merger) chooseInTier(tier []queend.FileID, tidying bool, room int64) []queend.FileID {
+	isLarge := func(id queend.FileID) bool { return !mg.isSmall(mg.state.Catalog.Files[id]) }
 	windows := []timeWindow{{files: tier}}
 	if slices.ContainsFunc(tier, isLarge) {
-		windows = s.windowsOf(tier)
-		tidying = tidying && !slices.ContainsFunc(tier, s.isRecent)
+		windows = mg.windowsOf(tier)
+		tidying = tidying && !slices.ContainsFunc(tier, mg.isRecent)
 	}
 	for _, w := range windows {
 		if !tidying && len(w.files) < MergeFan {
 			continue
 		}
-		if files := s.fitOneMerge(w.files, room); len(files) > 1 {
+		if files := mg.fitOneMerge(w.files, room); len(files) > 1 {
 			return files
 		}
 	}
@@ -198,26 +217,28 @@ func (s *Store) chooseInTier(tier []queend.FileID, tidying bool, room int64) []q
 }
 
 // isSmall reports whether so little of a file is in use that its lifetime is no reason to put a merge off.
-func (s *Store) isSmall(f *index.File) bool { return f.LiveBytes() < s.engine.Config.SegmentBytes/32 }
+func (mg *Merger) isSmall(f *index.File) bool {
+	return f.LiveBytes() < mg.engine.Config.SegmentBytes/32
+}
 
-func (s *Store) isRecent(id queend.FileID) bool {
-	return s.engine.Now()-s.lifeOf(id).newest < s.engine.Config.SealAgeSeconds*state.Second
+func (mg *Merger) isRecent(id queend.FileID) bool {
+	return mg.engine.Now()-mg.lifeOf(id).newest < mg.engine.Config.SealAgeSeconds*state.Second
 }
 
 // awaitsJoin reports whether a file is better left to a join. Only a few such files fit into one merge, which would
 // leave their runs short.
-func (s *Store) awaitsJoin(f *index.File) bool {
+func (mg *Merger) awaitsJoin(f *index.File) bool {
 	short := f.LiveBytes() < joinTiers[0].runBytes*int64(f.Runs)
-	return short && f.LiveBytes() >= s.engine.Config.SegmentBytes/MergeFan && s.isRecent(f.ID)
+	return short && f.LiveBytes() >= mg.engine.Config.SegmentBytes/MergeFan && mg.isRecent(f.ID)
 }
 
 // fitOneMerge returns as many of the first files as fit into one merge that writes at most room
 // bytes. It passes over those that are too large for that.
-func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.FileID) {
+func (mg *Merger) fitOneMerge(files []queend.FileID, room int64) (ids []queend.FileID) {
 	sum := int64(0)
 	for _, id := range files {
-		f := s.state.Catalog.Files[id]
-		if len(ids) > 0 && (sum+f.MergedBytes() > s.engine.Config.SegmentBytes || len(ids) == mergeFiles) {
+		f := mg.state.Catalog.Files[id]
+		if len(ids) > 0 && (sum+f.MergedBytes() > mg.engine.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
 		if f.LiveBytes() <= room { // MergedBytes could be too low, because it assumes compression
@@ -231,7 +252,7 @@ func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.Fil
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).
 func (s *Store) DeleteRetiredFiles() {
 	pacer := s.NewPacer(engine.TaskDelete, leisurely, nil)
-	s.engine.Report(engine.TaskDelete, s.Files.deleteRetired(s.engine.SyncedLocal(), pacer.Rest))
+	s.engine.Tasks.Report(engine.TaskDelete, s.Files.deleteRetired(s.engine.Local.Synced(), pacer.Rest))
 	s.step("swept")
 }
 

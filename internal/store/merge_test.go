@@ -18,10 +18,10 @@ func TestMergesWaitForRoom(t *testing.T) {
 		r.mustFlush()
 	}
 	r.setDiskFull(true)
-	r.must(r.MergeIfDue())
+	r.must(r.Merger.RunIfDue())
 	assert.Equal(t, len(r.state.Catalog.Files), MergeFan)
 	r.setDiskFull(false)
-	r.must(r.MergeIfDue())
+	r.must(r.Merger.RunIfDue())
 	assert.Equal(t, len(r.state.Catalog.Files), 1)
 }
 
@@ -34,7 +34,7 @@ func TestAMergeTakesAtMostHalfOfTheSpace(t *testing.T) {
 			file.ID, file.Runs = queend.FileID(i+1), 1
 			*r.state.Catalog.Add(file.ID) = file
 		}
-		assert.DeepEqual(t, r.chooseMerge(space), want)
+		assert.DeepEqual(t, r.Merger.chooseMerge(space), want)
 	}
 	tier := make([]index.File, MergeFan)
 	for i := range tier {

@@ -58,30 +58,30 @@ type mergeWriter struct {
 }
 
 // advance writes and installs the next file of a merge, and retires the sources that are then unused.
-func (s *Store) advance(m *merge) (done bool, err error) {
+func (mg *Merger) advance(m *merge) (done bool, err error) {
 	var rest merge
 	// Any merge is late while the join lags, because the join waits for it.
-	late := func() bool { return m.overdue || s.engine.DiskIsTight() || s.engine.Admission.JoinLags() }
-	pace := s.NewPacer(engine.TaskMerge, merging, late).Rest
-	f, err := s.writeSegment(engine.TaskMerge, engine.TaskMerge, pace, func(file *segment.Writer) error {
-		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge, pace}
+	late := func() bool { return m.overdue || mg.engine.Disk.IsTight() || mg.engine.Admission.JoinLags() }
+	pace := mg.store.NewPacer(engine.TaskMerge, merging, late).Rest
+	f, err := mg.store.writeSegment(engine.TaskMerge, engine.TaskMerge, pace, func(file *segment.Writer) error {
+		w := mergeWriter{file, mg.store.Files.sequential(), m == mg.join.merge, pace}
 		rest = *m // every attempt begins at the same partition
-		if err := s.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
+		if err := mg.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
 			return err
 		}
-		return s.fillOwn(w, &rest)
+		return mg.fillOwn(w, &rest)
 	})
 	if err != nil {
 		return false, err
 	}
-	s.step("merge written")
-	s.install(engine.TaskMerge, &f, m.files, pace)
+	mg.store.step("merge written")
+	mg.store.install(engine.TaskMerge, &f, m.files, pace)
 	*m = rest
 	done = len(m.partitions)+len(m.large) == 0
-	s.engine.LockedFor(engine.TaskMerge, func() {
-		s.dropUnused()
+	mg.engine.LockedFor(engine.TaskMerge, func() {
+		mg.dropUnused()
 		for _, id := range m.files {
-			if done && !m.partial && s.state.Catalog.Files[id] != nil {
+			if done && !m.partial && mg.state.Catalog.Files[id] != nil {
 				err = fmt.Errorf("segment file %d has more runs in use than the merge has copied", id)
 			}
 		}
@@ -90,29 +90,29 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 }
 
 // runsPerFile bounds the partitions in a merged file, so that writing it takes at most a sixteenth of the memory limit.
-func (s *Store) runsPerFile() int {
+func (mg *Merger) runsPerFile() int {
 	const bytesPerRun = 320 // until the file is installed
-	if s.engine.Config.MemoryBytes <= 0 {
+	if mg.engine.Config.MemoryBytes <= 0 {
 		return math.MaxInt
 	}
-	return int(max(s.engine.Config.MemoryBytes/16/bytesPerRun, runStep))
+	return int(max(mg.engine.Config.MemoryBytes/16/bytesPerRun, runStep))
 }
 
 // fillShared copies the next partitions until the file is full, and sets the large ones aside. It
 // fills at least half of the file, in bytes or in runs, so that no tier takes the file again.
-func (s *Store) fillShared(w mergeWriter, m *merge) error {
-	runsLeft := s.runsPerFile()
+func (mg *Merger) fillShared(w mergeWriter, m *merge) error {
+	runsLeft := mg.runsPerFile()
 	for len(m.partitions) > 0 {
-		for _, part := range s.nextParts(m, m.partitions) {
+		for _, part := range mg.nextParts(m, m.partitions) {
 			switch {
 			case part.more || part.bytes >= ownFileBytes:
 				m.large = append(m.large, part.id)
-			case w.Size() > max(s.engine.Config.SegmentBytes-part.bytes, s.engine.Config.SegmentBytes/2,
+			case w.Size() > max(mg.engine.Config.SegmentBytes-part.bytes, mg.engine.Config.SegmentBytes/2,
 				FileFrame), runsLeft == 0:
 				return nil
 			default:
 				runsLeft -= min(len(part.sources), 1)
-				if err := s.copyPart(w, &part); err != nil {
+				if err := mg.copyPart(w, &part); err != nil {
 					return err
 				}
 			}
@@ -124,24 +124,24 @@ func (s *Store) fillShared(w mergeWriter, m *merge) error {
 }
 
 // fillOwn copies as much of the next large partition as fits into one file.
-func (s *Store) fillOwn(w mergeWriter, m *merge) error {
+func (mg *Merger) fillOwn(w mergeWriter, m *merge) error {
 	if len(m.large) == 0 {
 		return nil
 	}
-	part := s.nextParts(m, m.large[:1])[0]
+	part := mg.nextParts(m, m.large[:1])[0]
 	if !part.more {
 		m.large = m.large[1:]
 	}
-	return s.copyPart(w, &part)
+	return mg.copyPart(w, &part)
 }
 
 // nextParts returns a part for each of the first few partitions. That of a deleted one is empty.
-func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []mergePart) {
-	s.engine.LockedFor(engine.TaskMerge, func() {
+func (mg *Merger) nextParts(m *merge, partitions []queend.PartitionID) (parts []mergePart) {
+	mg.engine.LockedFor(engine.TaskMerge, func() {
 		for visited := 0; len(parts) < len(partitions) && visited < runStep; visited++ {
 			var part mergePart
-			if p := s.state.Partitions.Peek(partitions[len(parts)]); p != nil {
-				part = s.partOf(m, p)
+			if p := mg.state.Partitions.Peek(partitions[len(parts)]); p != nil {
+				part = mg.partOf(m, p)
 				visited += len(p.Runs())
 			}
 			parts = append(parts, part)
@@ -151,9 +151,9 @@ func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []me
 }
 
 // partOf returns the oldest runs that a partition still has in the sources, as many as fit into one file.
-func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
-	part := mergePart{queue: p.Queue.ID, id: p.ID, redact: s.redactionOf(p), start: p.LocalStart()}
-	part.leased, _ = p.LeasedIDs(s.engine.LoggedNow())
+func (mg *Merger) partOf(m *merge, p *state.Partition) mergePart {
+	part := mergePart{queue: p.Queue.ID, id: p.ID, redact: mg.redactionOf(p), start: p.LocalStart()}
+	part.leased, _ = p.LeasedIDs(mg.engine.LoggedNow())
 	for i, run := range p.Runs() {
 		if !m.reads(run.File) {
 			continue
@@ -162,7 +162,7 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 		if run.Last < part.start && run.PayloadFrom <= run.Last {
 			bytes /= 8 // only its ids will be kept
 		}
-		if part.more = part.bytes > 0 && part.bytes+bytes > s.engine.Config.SegmentBytes; part.more {
+		if part.more = part.bytes > 0 && part.bytes+bytes > mg.engine.Config.SegmentBytes; part.more {
 			break
 		}
 		if part.sources == nil {
@@ -170,19 +170,19 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 		}
 		part.sources, part.bytes = append(part.sources, run), part.bytes+bytes
 		if i == 0 {
-			part.cutoff = s.engine.LoggedNow() - s.IDWindow(p)
+			part.cutoff = mg.engine.LoggedNow() - mg.store.IDWindow(p)
 		}
 	}
 	return part
 }
 
 // copyPart copies the runs of a partition, and joins adjacent ones.
-func (s *Store) copyPart(w mergeWriter, part *mergePart) error {
-	if s.engine.Stopping() {
+func (mg *Merger) copyPart(w mergeWriter, part *mergePart) error {
+	if mg.engine.Tasks.Stopping() {
 		return engine.ErrStopped
 	}
 	if w.isJoin {
-		s.creditJoin(part)
+		mg.creditJoin(part)
 	}
 	joins := func(i int) bool { // whether source i continues source i-1
 		return i > 0 && i < len(part.sources) && part.sources[i-1].Last+1 == part.sources[i].First

@@ -34,9 +34,10 @@ func IsBucketFailure(err error) bool {
 	return lost || errors.Is(err, ErrUnavailable)
 }
 
-// objectReaders reads objects as segment files. It keeps nothing open.
-type objectReaders struct {
+// Objects writes the objects of offloaded messages, and reads them as segment files. It keeps nothing open.
+type Objects struct {
 	*fetcher
+	store        *Store
 	hits, misses atomic.Uint64 // of the cache, once for each chunk in a read
 
 	// Every read begins with the header, which would otherwise cost a whole chunk.
@@ -46,10 +47,11 @@ type objectReaders struct {
 	lost   map[queend.FileID]error
 }
 
-func newObjectReaders(e *engine.Engine, cacheDir string) *objectReaders {
+func newObjects(s *Store) *Objects {
 	const headerBytes = 4 << 20 // enough for about 25,000 objects
-	return &objectReaders{
-		fetcher: newFetcher(e, cacheDir), headers: dedup.NewCache[queend.FileID, []byte](headerBytes), lost: map[queend.FileID]error{},
+	return &Objects{
+		fetcher: newFetcher(s.engine, s.dir.Cache()), store: s,
+		headers: dedup.NewCache[queend.FileID, []byte](headerBytes), lost: map[queend.FileID]error{},
 	}
 }
 
@@ -63,10 +65,10 @@ type intent struct {
 
 // use calls fn with the reader of an object. If fn finds damage, it is called once more with chunks that are fetched
 // anew, because the network or the cache may be at fault.
-func (s *objectReaders) use(number queend.FileID, in intent, fn func(*segment.Reader) error) (err error) {
+func (ob *Objects) use(number queend.FileID, in intent, fn func(*segment.Reader) error) (err error) {
 	var o state.ObjectInfo
-	s.engine.LockedFor(in.job, func() {
-		if found := s.state.Objects.Get(number); found != nil {
+	ob.engine.LockedFor(in.job, func() {
+		if found := ob.state.Objects.Get(number); found != nil {
 			o = found.ObjectInfo
 		}
 	})
@@ -77,21 +79,21 @@ func (s *objectReaders) use(number queend.FileID, in intent, fn func(*segment.Re
 		in.patience = new(Patience)
 	}
 	for range 2 {
-		chunks := &chunkReader{objects: s, object: &o, intent: in}
+		chunks := &chunkReader{objects: ob, object: &o, intent: in}
 		switch err = readAsSegment(chunks, &o, fn); {
 		case chunks.err != nil: // without the place of the read, which does not matter
-			return s.noted(&o, chunks.err)
+			return ob.noted(&o, chunks.err)
 		case err == nil && chunks.data != nil:
-			return s.noted(&o, nil)
+			return ob.noted(&o, nil)
 		case !errors.Is(err, segment.ErrDamaged):
 			return err
 		}
-		s.headers.Drop(number)
+		ob.headers.Drop(number)
 		for _, index := range chunks.touched {
-			s.cache.forget(chunkKey{number, index})
+			ob.cache.forget(chunkKey{number, index})
 		}
 	}
-	return s.noted(&o, err)
+	return ob.noted(&o, err)
 }
 
 func readAsSegment(file io.ReaderAt, o *state.ObjectInfo, fn func(*segment.Reader) error) error {
@@ -107,28 +109,28 @@ func readAsSegment(file io.ReaderAt, o *state.ObjectInfo, fn func(*segment.Reade
 
 // noted returns the result of fetching from an object, and keeps track of those that are lost. One that was missing is
 // found again when it can be read. Wrong bytes may be in another part, so that report stays.
-func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
-	s.lostMu.Lock()
-	defer s.lostMu.Unlock()
-	before := s.lost[o.Number]
+func (ob *Objects) noted(o *state.ObjectInfo, err error) error {
+	ob.lostMu.Lock()
+	defer ob.lostMu.Unlock()
+	before := ob.lost[o.Number]
 	switch {
 	case err == nil && errors.Is(before, errObjectMissing):
-		delete(s.lost, o.Number)
+		delete(ob.lost, o.Number)
 	case errors.Is(err, errObjectMissing), errors.Is(err, segment.ErrDamaged):
-		s.lost[o.Number] = fmt.Errorf("the object %s with offloaded messages is lost: %w", ObjectKey(o), err)
-		err = &lostError{s.lost[o.Number].Error()}
+		ob.lost[o.Number] = fmt.Errorf("the object %s with offloaded messages is lost: %w", ObjectKey(o), err)
+		err = &lostError{ob.lost[o.Number].Error()}
 		if before == nil {
-			s.engine.Config.Log.Error("storage: offloaded messages cannot be read", "error", err)
+			ob.engine.Config.Log.Error("storage: offloaded messages cannot be read", "error", err)
 		}
 	}
 	return err
 }
 
-// FindLostObjects lists the bucket, and reports the objects in use that it lacks as lost, as a read of them would.
-func (s *Store) FindLostObjects(ctx context.Context) (needed, lost int, err error) {
+// FindLost lists the bucket, and reports the objects in use that it lacks as lost, as a read of them would.
+func (ob *Objects) FindLost(ctx context.Context) (needed, lost int, err error) {
 	var objects []state.ObjectInfo
-	s.engine.LockedFor(engine.TaskOf(ctx), func() { objects = s.ObjectsInBucket() })
-	absent, err := AbsentObjects(ctx, s.engine.Bucket, objects)
+	ob.engine.LockedFor(engine.TaskOf(ctx), func() { objects = ob.InBucket() })
+	absent, err := AbsentObjects(ctx, ob.engine.Bucket, objects)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -137,7 +139,7 @@ func (s *Store) FindLostObjects(ctx context.Context) (needed, lost int, err erro
 		outcomes[o.Number] = errObjectMissing
 	}
 	for i := range objects {
-		if s.objects.noted(&objects[i], outcomes[objects[i].Number]) != nil {
+		if ob.noted(&objects[i], outcomes[objects[i].Number]) != nil {
 			lost++
 		}
 	}
@@ -146,7 +148,7 @@ func (s *Store) FindLostObjects(ctx context.Context) (needed, lost int, err erro
 
 // chunkReader is the io.ReaderAt of one read from an object.
 type chunkReader struct {
-	objects *objectReaders
+	objects *Objects
 	object  *state.ObjectInfo
 	intent
 
@@ -207,39 +209,39 @@ func (r *chunkReader) readChunk(index int64, b []byte, at, runEnd int64) error {
 	return nil
 }
 
-// ReadObject returns all of an object from the bucket, after verifying it. It passes the cache by.
-func (s *Store) ReadObject(ctx context.Context, o *state.ObjectInfo) (data []byte, err error) {
+// Read returns all of an object from the bucket, after verifying it. It passes the cache by.
+func (ob *Objects) Read(ctx context.Context, o *state.ObjectInfo) (data []byte, err error) {
 	for range 2 {
-		if data, err = s.objects.get(ctx, o, 0, o.Bytes); err == nil {
+		if data, err = ob.get(ctx, o, 0, o.Bytes); err == nil {
 			err = readAsSegment(bytes.NewReader(data), o, (*segment.Reader).Verify)
 		}
 		if !errors.Is(err, segment.ErrDamaged) {
 			break
 		}
 	}
-	return data, s.objects.noted(o, err)
+	return data, ob.noted(o, err)
 }
 
 // IsLost reports whether a read has found an object to be missing or damaged.
-func (s *Store) IsLost(number queend.FileID) bool {
-	s.objects.lostMu.Lock()
-	defer s.objects.lostMu.Unlock()
-	return s.objects.lost[number] != nil
+func (ob *Objects) IsLost(number queend.FileID) bool {
+	ob.lostMu.Lock()
+	defer ob.lostMu.Unlock()
+	return ob.lost[number] != nil
 }
 
 // Unavailable reports whether a retained message is offloaded while the bucket fails. The caller holds the lock.
-func (s *Store) Unavailable(p *state.Partition, off queend.Offset) bool {
+func (ob *Objects) Unavailable(p *state.Partition, off queend.Offset) bool {
 	cold := p.Cold()
 	i := cold.At(off)
-	return i < len(cold) && s.engine.Tasks.Failing(engine.TaskObjectRead) && s.Files.InBucket(cold[i].File)
+	return i < len(cold) && ob.engine.Tasks.Failing(engine.TaskObjectRead) && ob.store.Files.InBucket(cold[i].File)
 }
 
 // NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.
-func (s *Store) NoteBucket(err error) { s.objects.note(err) }
+func (ob *Objects) NoteBucket(err error) { ob.note(err) }
 
 // CheckBucketWith sets how to find out that the bucket is a wrong one, in which a missing object is not lost (OS32). It
 // must precede the first read.
-func (s *Store) CheckBucketWith(check func(context.Context) error) { s.objects.checkBucket = check }
+func (ob *Objects) CheckBucketWith(check func(context.Context) error) { ob.checkBucket = check }
 
 // ObjectReads describes the reads of offloaded messages since the start.
 type ObjectReads struct {
@@ -248,20 +250,19 @@ type ObjectReads struct {
 	Lost                   []string // a text for each of the first few
 }
 
-// ObjectReads must be called without the lock.
-func (s *Store) ObjectReads() ObjectReads {
-	o := s.objects
-	o.lostMu.Lock()
-	defer o.lostMu.Unlock()
-	s.engine.Locked(func() {
-		maps.DeleteFunc(o.lost, func(number queend.FileID, _ error) bool {
-			object := s.state.Objects.Get(number)
+// Reads must be called without the lock.
+func (ob *Objects) Reads() ObjectReads {
+	ob.lostMu.Lock()
+	defer ob.lostMu.Unlock()
+	ob.engine.Locked(func() {
+		maps.DeleteFunc(ob.lost, func(number queend.FileID, _ error) bool {
+			object := ob.state.Objects.Get(number)
 			return object == nil || object.Runs == 0
 		})
 	})
-	reads := ObjectReads{CacheHits: o.hits.Load(), CacheMisses: o.misses.Load(), LostObjects: len(o.lost)}
-	for _, number := range slices.Sorted(maps.Keys(o.lost))[:min(len(o.lost), maxDamage)] {
-		reads.Lost = append(reads.Lost, o.lost[number].Error())
+	reads := ObjectReads{CacheHits: ob.hits.Load(), CacheMisses: ob.misses.Load(), LostObjects: len(ob.lost)}
+	for _, number := range slices.Sorted(maps.Keys(ob.lost))[:min(len(ob.lost), maxDamage)] {
+		reads.Lost = append(reads.Lost, ob.lost[number].Error())
 	}
 	return reads
 }

@@ -39,15 +39,15 @@ func (b *pacedBuffer) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// MaxObjectBytes returns the size at which an object is full.
-func (s *Store) MaxObjectBytes() int64 { return min(s.engine.Config.SegmentBytes, maxObjectBytes) }
+// MaxBytes returns the size at which an object is full.
+func (ob *Objects) MaxBytes() int64 { return min(ob.engine.Config.SegmentBytes, maxObjectBytes) }
 
-// NewObjectWriter returns the writer of an object that will have about the given size.
-func (s *Store) NewObjectWriter(number queend.FileID, size int64) *ObjectWriter {
-	w := &ObjectWriter{store: s, number: number, sources: s.Files.sequential()}
-	pacer := s.NewPacer(engine.TaskOffload, Share, s.engine.DiskIsTight)
-	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, s.MaxObjectBytes())), pacer.Rest}
-	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: s.engine.Config.ZstdLevel})
+// NewWriter returns the writer of an object that will have about the given size.
+func (ob *Objects) NewWriter(number queend.FileID, size int64) *ObjectWriter {
+	w := &ObjectWriter{store: ob.store, number: number, sources: ob.store.Files.sequential()}
+	pacer := ob.store.NewPacer(engine.TaskOffload, Share, ob.engine.Disk.IsTight)
+	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, ob.MaxBytes())), pacer.Rest}
+	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: ob.engine.Config.ZstdLevel})
 	return w
 }
 
@@ -74,11 +74,11 @@ func (w *ObjectWriter) Add(p *state.Partition, from, end queend.Offset) (next qu
 	}()
 	w.writer.Begin(p.Queue.ID, p.ID)
 	for i := 0; i < len(sources) && !w.full; i++ {
-		if s.engine.Stopping() {
+		if s.engine.Tasks.Stopping() {
 			return 0, engine.ErrStopped
 		}
 		if err := w.sources.use(sources[i].File, func(r *segment.Reader) (err error) {
-			from, err = w.writer.CopyRange(r, EntryOf(p.Queue.ID, p.ID, &sources[i]), from, end, s.MaxObjectBytes(), len(sources) == 1)
+			from, err = w.writer.CopyRange(r, EntryOf(p.Queue.ID, p.ID, &sources[i]), from, end, s.Objects.MaxBytes(), len(sources) == 1)
 			return err
 		}); err != nil {
 			return 0, err
@@ -127,9 +127,9 @@ func (w *ObjectWriter) Finish() (data []byte, runs []state.PartitionRun, err err
 
 // SoundEnd returns the first offset in [from, end) that is in a segment file with known damage, or end. The caller holds
 // the lock.
-func (s *Store) SoundEnd(p *state.Partition, from, end queend.Offset) queend.Offset {
+func (ob *Objects) SoundEnd(p *state.Partition, from, end queend.Offset) queend.Offset {
 	for _, run := range p.Runs().Overlapping(from, end-1) {
-		if s.Files.isDamaged(run.File) {
+		if ob.store.Files.isDamaged(run.File) {
 			return max(run.First, from)
 		}
 	}

@@ -81,7 +81,7 @@ func (p *Pacer) Rest(n int) {
 		rest = max(rest, int64(p.bytes)*state.Second/paceBytes)
 	}
 	// On a full disk there are no pushes to protect, and these jobs free space.
-	if rest > 0 && !s.engine.DiskIsFull() {
+	if rest > 0 && !s.engine.Disk.IsFull() {
 		s.engine.Meters.Rest(p.job, func() { s.rest(rest) })
 	}
 	p.rested, p.bytes = s.engine.Config.Now(), 0

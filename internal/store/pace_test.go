@@ -53,7 +53,7 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 		least int64
 	}{
 		{"flush", rig.mustFlush, 2 * state.Millisecond},
-		{"checkpoint", func() { rig.must(rig.CheckpointNow(true, false)) }, 2 * state.Millisecond},
+		{"checkpoint", func() { rig.must(rig.Checkpointer.Run(true, false)) }, 2 * state.Millisecond},
 		{"merge or deletion", func() { rig.NewPacer(engine.TaskMerge, leisurely, nil).Rest(paceBytes) }, state.Second},
 	} {
 		for _, full := range []bool{false, true} {
@@ -90,7 +90,7 @@ func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
 	}
 	r.keepRequestsWaiting()
 	rests = 0
-	r.must(r.MergeIfDue())
+	r.must(r.Merger.RunIfDue())
 	assert.Equal(t, rests, 2, "a merge")
 }
 
@@ -186,8 +186,8 @@ func TestTheRestsOfAFlushCountForTheJobThatNeedsIt(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		slept += time.Millisecond
 	}
-	write := func() error { return r.checkpoint(engine.TaskCheckpoint, true, true) }
-	r.must(r.engine.RunOnce(engine.Task{Kind: engine.TaskCheckpoint, Run: write}))
+	write := func() error { return r.Checkpointer.checkpoint(engine.TaskCheckpoint, true, true) }
+	r.must(r.engine.Tasks.RunOnce(engine.Task{Kind: engine.TaskCheckpoint, Run: write}))
 	assert.Assert(t, slept > 0)
 	for _, job := range r.engine.Timings().Jobs {
 		assert.Equal(t, job.Rested >= slept, job.Name == "checkpoint", "%+v after %v", job, slept)
@@ -206,7 +206,7 @@ func TestACheckpointFlushesOnlyIfNoFlushHasFollowedItsCut(t *testing.T) {
 				r.push("q", 10, "after")
 			}
 		}
-		r.must(r.CheckpointNow(true, false))
+		r.must(r.Checkpointer.Run(true, false))
 		assert.Equal(t, int(p.Flushed), 2)
 		r.crash()
 		r.open(r.engine.Config)

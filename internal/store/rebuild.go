@@ -50,7 +50,7 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 		return nil, err
 	}
 	s.Restore()
-	s.NoteRetention(state.Never) // no file will expire, so merges must not wait for that
+	s.Merger.NoteRetention(state.Never) // no file will expire, so merges must not wait for that
 	s.state.Observer = tailObserver{s.state.Observer, s}
 	return &Rebuild{Store: s, Engine: e}, nil
 }
@@ -61,7 +61,7 @@ type tailObserver struct {
 	store *Store
 }
 
-func (o tailObserver) Appended(p *state.Partition, _ int) { o.store.TailGrew(p) }
+func (o tailObserver) Appended(p *state.Partition, _ int) { o.store.Flusher.TailGrew(p) }
 
 // Apply applies the next record, and keeps it. Flushes and merges in between bound the memory.
 func (r *Rebuild) Apply(rec []byte) (err error) {
@@ -74,11 +74,11 @@ func (r *Rebuild) Apply(rec []byte) (err error) {
 		return nil
 	}
 	r.unflushed = 0
-	if _, err := r.Flush(); err != nil {
+	if _, err := r.Flusher.Flush(); err != nil {
 		return err
 	}
 	r.engine.Locked(func() { r.state.Pack(r.state.LastTimestamp, func() {}) })
-	if err := r.MergeIfDue(); err != nil {
+	if err := r.Merger.RunIfDue(); err != nil {
 		return err
 	}
 	return r.deleteRetired()
@@ -92,7 +92,7 @@ func (r *Rebuild) Add(rec *state.Record) error {
 }
 
 func (r *Rebuild) deleteRetired() error {
-	return r.Files.deleteRetired(r.engine.SyncedLocal(), func(int) {})
+	return r.Files.deleteRetired(r.engine.Local.Synced(), func(int) {})
 }
 
 // Finish makes the directory that of a single node again, and closes it.

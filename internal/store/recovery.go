@@ -44,7 +44,7 @@ func (s *Store) Recover(check func() error) error {
 	}
 	s.state.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
 	checkAll := func() error {
-		if err := cmp.Or(s.deriveAndCheck(r), s.findObjectFiles()); err != nil {
+		if err := cmp.Or(s.deriveAndCheck(r), s.Objects.findFiles()); err != nil {
 			return err
 		}
 		return check()
@@ -58,9 +58,9 @@ func (s *Store) Recover(check func() error) error {
 		return err
 	}
 	s.nextFile = r.highestFile
-	s.checkpoints.chains, s.checkpoints.serial = found.Chains, found.Serial
+	s.Checkpointer.chains, s.Checkpointer.serial = found.Chains, found.Serial
 	if len(found.Chains) > 1 {
-		s.checkpoints.covered = found.Chains[0].LSN()
+		s.Checkpointer.covered = found.Chains[0].LSN()
 	}
 	return cmp.Or(s.raiseFormat(), s.quarantineOrphans(found), os.RemoveAll(s.dir.Cache()))
 }
@@ -98,7 +98,7 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	c.Proven = proven
 	c.Readable, c.ReadableWhole = s.engine.Config.Objects.Store != nil, true
 	c.RunSpare = func(work func()) { s.engine.Meters.Run(engine.TaskLogSpare, work) }
-	c.OnSpare = func(err error) { s.engine.Report(engine.TaskLogSpare, err) }
+	c.OnSpare = func(err error) { s.engine.Tasks.Report(engine.TaskLogSpare, err) }
 	if !s.engine.Config.Manual {
 		c.SparesAhead = sparesAhead
 	}

@@ -32,12 +32,12 @@ type redaction struct {
 	edit    Edit
 }
 
-// redactionOf must be called under the lock and under s.merging.
-func (s *Store) redactionOf(p *state.Partition) redaction {
-	if s.redactor == nil || !s.redactor.Covers(p.Queue.ID, p) {
+// redactionOf must be called under the lock and under Merger.mu.
+func (mg *Merger) redactionOf(p *state.Partition) redaction {
+	if mg.redactor == nil || !mg.redactor.Covers(p.Queue.ID, p) {
 		return redaction{}
 	}
-	return redaction{p.Start, s.redactor.Editor(p)}
+	return redaction{p.Start, mg.redactor.Editor(p)}
 }
 
 // concerns reports whether it may change the run that begins at an offset.
@@ -74,12 +74,12 @@ func (x *redaction) copy(w mergeWriter, r *segment.Reader, e segment.Entry, idsF
 var errErased = errors.New("the file holds erased data")
 
 // holdsErased reports whether a live segment file must be rewritten. It reads the footer, and the runs that may need a
-// redaction. The caller holds s.merging.
-func (s *Store) holdsErased(id queend.FileID, pacer *Pacer) (bool, error) {
-	err := s.Files.use(id, func(r *segment.Reader) error {
+// redaction. The caller holds Merger.mu.
+func (mg *Merger) holdsErased(id queend.FileID, pacer *Pacer) (bool, error) {
+	err := mg.store.Files.use(id, func(r *segment.Reader) error {
 		return inBatches(r, func(entries []segment.Entry) error {
 			pacer.Rest(0)
-			return s.searchRuns(r, entries, pacer)
+			return mg.searchRuns(r, entries, pacer)
 		})
 	})
 	if errors.Is(err, errErased) {
@@ -89,20 +89,20 @@ func (s *Store) holdsErased(id queend.FileID, pacer *Pacer) (bool, error) {
 }
 
 // searchRuns returns errErased if one of some runs holds erased data.
-func (s *Store) searchRuns(r *segment.Reader, entries []segment.Entry, pacer *Pacer) (err error) {
+func (mg *Merger) searchRuns(r *segment.Reader, entries []segment.Entry, pacer *Pacer) (err error) {
 	redactions := make([]redaction, len(entries))
-	s.engine.LockedFor(engine.TaskScrub, func() {
+	mg.engine.LockedFor(engine.TaskScrub, func() {
 		for i := range entries {
 			e := &entries[i]
-			p := s.state.Partitions.Peek(e.Partition)
-			if !s.redactor.Covers(e.Queue, p) {
+			p := mg.state.Partitions.Peek(e.Partition)
+			if !mg.redactor.Covers(e.Queue, p) {
 				continue
 			}
 			if p == nil || holdsUnused(e, r.File(), p.Runs(), p.LocalStart()) {
 				err = errErased
 				return
 			}
-			redactions[i] = s.redactionOf(p)
+			redactions[i] = mg.redactionOf(p)
 		}
 	})
 	for i := 0; i < len(entries) && err == nil; i++ {
@@ -149,13 +149,13 @@ func inBatches(r *segment.Reader, visit func([]segment.Entry) error) error {
 
 // ObjectHoldsErased reports whether an object has removed messages of the partitions that a Redactor covers. It reads
 // only the footer.
-func (s *Store) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, error) {
+func (mg *Merger) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, error) {
 	found := false
 	search := func(entries []segment.Entry) error {
-		s.engine.LockedFor(engine.TaskErase, func() {
+		mg.engine.LockedFor(engine.TaskErase, func() {
 			for i := 0; i < len(entries) && !found; i++ {
 				e := &entries[i]
-				p := s.state.Partitions.Peek(e.Partition)
+				p := mg.state.Partitions.Peek(e.Partition)
 				if erased.Covers(e.Queue, p) {
 					found = p == nil || holdsUnused(e, number, p.Cold(), p.Start)
 				}
@@ -163,8 +163,10 @@ func (s *Store) ObjectHoldsErased(number queend.FileID, erased Redactor) (bool, 
 		})
 		return nil
 	}
-	s.Files.Pin(number)
-	defer s.Files.Unpin(number)
-	err := s.read(number, intent{job: engine.TaskErase}, func(r *segment.Reader) error { return inBatches(r, search) })
+	mg.store.Files.Pin(number)
+	defer mg.store.Files.Unpin(number)
+	err := mg.store.read(number, intent{job: engine.TaskErase}, func(r *segment.Reader) error {
+		return inBatches(r, search)
+	})
 	return found, err
 }

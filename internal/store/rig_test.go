@@ -52,7 +52,7 @@ func (r *storeRig) crash() {
 
 func (r *storeRig) restart() {
 	r.Helper()
-	r.must(r.CheckpointNow(false, true))
+	r.must(r.Checkpointer.Run(false, true))
 	r.crash()
 	r.open(r.engine.Config)
 }
@@ -82,14 +82,14 @@ func (r *storeRig) push(queue string, size int, ids ...string) (p *state.Partiti
 			codec.AppendMessage(&rec.Encoder, &segment.Message{ID: r.engine.MintID(rec.Timestamp), TxnID: []byte(id), Payload: make([]byte, size)})
 		}
 		r.engine.Commit(rec)
-		r.TailGrew(p)
+		r.Flusher.TailGrew(p)
 	})
 	return p
 }
 
 func (r *storeRig) mustFlush() {
 	r.Helper()
-	_, err := r.Flush()
+	_, err := r.Flusher.Flush()
 	r.must(err)
 }
 
@@ -110,7 +110,7 @@ func (r *storeRig) offsetOf(p *state.Partition, id string) (off queend.Offset) {
 func (r *storeRig) setDiskFull(full bool) {
 	used := map[bool]uint64{false: 1, true: 99}[full]
 	r.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return used << 30, 100 << 30, nil }
-	r.engine.CheckDisk()
+	r.engine.Disk.Check()
 }
 
 func numberedIDs(prefix string, n int) []string {

@@ -20,34 +20,35 @@ import (
 const salvageInterval = 10 * state.Minute
 
 // soundFiles returns the files that merges and joins may take, in ascending order. The caller holds the lock.
-func (s *Store) soundFiles() []queend.FileID {
-	return slices.DeleteFunc(s.installedFiles(), s.Files.isDamaged)
+func (mg *Merger) soundFiles() []queend.FileID {
+	return slices.DeleteFunc(mg.store.installedFiles(), mg.store.Files.isDamaged)
 }
 
 // chooseSalvage returns a salvage that is due and writes at most room bytes, or nil. The caller holds the lock, which
 // is released in between.
-func (s *Store) chooseSalvage(room int64) *merge {
-	for _, id := range s.installedFiles() {
-		due := s.Files.isDamaged(id) && s.engine.Config.Now() >= s.salvageAt[id]
-		if due && !s.join.merge.reads(id) && s.state.Catalog.Files[id].LiveBytes() <= room {
-			s.salvageAt[id] = s.engine.Config.Now() + salvageInterval
-			return &s.findRuns([]queend.FileID{id}, allPartitions).merge // the footer may be what is damaged
+func (mg *Merger) chooseSalvage(room int64) *merge {
+	for _, id := range mg.store.installedFiles() {
+		due := mg.store.Files.isDamaged(id) && mg.engine.Config.Now() >= mg.salvageAt[id]
+		if due && !mg.join.merge.reads(id) && mg.state.Catalog.Files[id].LiveBytes() <= room {
+			mg.salvageAt[id] = mg.engine.Config.Now() + salvageInterval
+			return &mg.findRuns([]queend.FileID{id}, allPartitions).merge // the footer may be what is damaged
 		}
 	}
 	return nil
 }
 
 // salvage leaves the unreadable partitions out of a merge, and runs it.
-func (s *Store) salvage(m *merge) error {
-	trial, pacer := mergeWriter{sources: s.Files.sequential()}, s.NewPacer(engine.TaskMerge, leisurely, nil)
+func (mg *Merger) salvage(m *merge) error {
+	trial, pacer := mergeWriter{sources: mg.store.Files.sequential()}, mg.store.NewPacer(engine.TaskMerge, leisurely,
+		nil)
 	m.partial = true
 	m.partitions = slices.DeleteFunc(m.partitions, func(id queend.PartitionID) bool {
 		if trial.Writer == nil {
 			trial.Writer = segment.NewWriter(io.Discard, 0, segment.Config{})
 		}
-		part := s.nextParts(m, []queend.PartitionID{id})[0]
+		part := mg.nextParts(m, []queend.PartitionID{id})[0]
 		pacer.Rest(int(part.bytes))
-		unreadable := isUnreadable(s.copyPart(trial, &part)) // any other error fails the merge itself
+		unreadable := isUnreadable(mg.copyPart(trial, &part)) // any other error fails the merge itself
 		if unreadable {
 			trial.Writer = nil // it keeps its first error
 		}
@@ -56,7 +57,7 @@ func (s *Store) salvage(m *merge) error {
 	if len(m.partitions) == 0 {
 		return nil
 	}
-	if err := s.finish(m); err != nil {
+	if err := mg.finish(m); err != nil {
 		return fmt.Errorf("salvage of segment file %d: %w", m.files[0], err)
 	}
 	return nil

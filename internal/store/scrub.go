@@ -74,12 +74,12 @@ func (x *Scrub) Advance() (Obstacle, error) {
 func (x *Scrub) listFiles() (Obstacle, error) {
 	s := x.store
 	x.note("flushing")
-	if _, err := s.flush(engine.TaskScrub); err != nil {
+	if _, err := s.Flusher.flush(engine.TaskScrub); err != nil {
 		return "", err
 	}
-	s.merging.Lock()
-	defer s.merging.Unlock()
-	s.redactor = x.redactor
+	s.Merger.mu.Lock()
+	defer s.Merger.mu.Unlock()
+	s.Merger.redactor = x.redactor
 	s.engine.LockedFor(engine.TaskScrub, func() { x.files, x.lastFile = s.installedFiles(), s.nextFile })
 	x.total = len(x.files)
 	return "", nil
@@ -90,7 +90,7 @@ func (x *Scrub) rewriteFiles() (Obstacle, error) {
 	s := x.store
 	pacer := s.NewPacer(engine.TaskScrub, Share, nil)
 	for len(x.files) > 0 {
-		if s.engine.Stopping() {
+		if s.engine.Tasks.Stopping() {
 			return "", engine.ErrStopped
 		}
 		x.note(fmt.Sprintf("rewriting segment files, %d of %d done", x.total-len(x.files), x.total))
@@ -104,22 +104,22 @@ func (x *Scrub) rewriteFiles() (Obstacle, error) {
 			return "", err
 		}
 	}
-	s.merging.Lock()
-	defer s.merging.Unlock()
-	s.redactor = nil
+	s.Merger.mu.Lock()
+	defer s.Merger.mu.Unlock()
+	s.Merger.redactor = nil
 	return "", nil
 }
 
 // rewrite does one step towards the end of a file, unless that is done because it is gone or has no erased data.
 func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, err error) {
 	s := x.store
-	s.merging.Lock()
-	defer s.merging.Unlock()
+	s.Merger.mu.Lock()
+	defer s.Merger.mu.Unlock()
 	live, needed := false, int64(0)
 	s.engine.LockedFor(engine.TaskScrub, func() {
 		f := s.state.Catalog.Files[id]
 		if f != nil && f.Runs == 0 {
-			s.dropUnused()
+			s.Merger.dropUnused()
 		} else if f != nil {
 			live, needed = true, 2*f.LiveBytes() // a merge takes at most half of the free space
 		}
@@ -127,11 +127,11 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 	if !live {
 		return true, "", nil
 	}
-	if dirty, err := s.holdsErased(id, pacer); !dirty || err != nil {
+	if dirty, err := s.Merger.holdsErased(id, pacer); !dirty || err != nil {
 		return err == nil, "", err
 	}
-	if s.join.merge.reads(id) {
-		return false, "", s.continueJoin() // which redacts it too
+	if s.Merger.join.merge.reads(id) {
+		return false, "", s.Merger.continueJoin() // which redacts it too
 	}
 	space, err := engine.MeasureDisk(&s.engine.Config)
 	if err != nil {
@@ -140,22 +140,22 @@ func (x *Scrub) rewrite(id queend.FileID, pacer *Pacer) (done bool, _ Obstacle, 
 	if space.Free < needed {
 		return false, Obstacle(fmt.Sprintf("waiting for %d free bytes to rewrite segment file %d", needed, id)), nil
 	}
-	err = s.mergeAll([]queend.FileID{id})
+	err = s.Merger.mergeAll([]queend.FileID{id})
 	s.step("redacted")
 	return false, "", err
 }
 
 // deleteRetiredNow deletes the retired files that nobody reads.
 func (s *Store) deleteRetiredNow() error {
-	err := s.engine.SyncLocal()
+	err := s.engine.Local.Sync()
 	if s.engine.Replica == nil {
 		last := s.engine.Log.Last()
-		err = cmp.Or(s.engine.Log.Wait(s.engine.Background, last), s.wal.Sync())
+		err = cmp.Or(s.engine.Log.Wait(s.engine.Tasks.Context, last), s.wal.Sync())
 	}
 	if err != nil {
 		return err
 	}
-	return s.Files.deleteRetired(s.engine.SyncedLocal(), s.NewPacer(engine.TaskDelete, leisurely, nil).Rest)
+	return s.Files.deleteRetired(s.engine.Local.Synced(), s.NewPacer(engine.TaskDelete, leisurely, nil).Rest)
 }
 
 func (x *Scrub) log() sealedLog { return x.store.engine.Log.(sealedLog) }
@@ -166,17 +166,17 @@ func (x *Scrub) sealLog() (Obstacle, error) { return "", x.log().Seal() }
 func (x *Scrub) replaceCheckpoints() (Obstacle, error) {
 	s := x.store
 	last := s.engine.Log.Last()
-	if err := s.engine.Log.Wait(s.engine.Background, last); err != nil {
+	if err := s.engine.Log.Wait(s.engine.Tasks.Context, last); err != nil {
 		return "", err
 	}
 	if !x.log().PassesSeal(last) {
 		return awaitsRecord, nil
 	}
 	x.note("writing checkpoints")
-	s.checkpointing.Lock()
-	defer s.checkpointing.Unlock()
+	s.Checkpointer.mu.Lock()
+	defer s.Checkpointer.mu.Unlock()
 	for range 2 {
-		if err := s.checkpoint(engine.TaskScrub, true, false); err != nil {
+		if err := s.Checkpointer.checkpoint(engine.TaskScrub, true, false); err != nil {
 			return "", err
 		}
 	}
@@ -187,12 +187,12 @@ func (x *Scrub) replaceCheckpoints() (Obstacle, error) {
 // dropLog never drops what the bucket lacks, which would leave a gap in the backup (OS11).
 func (x *Scrub) dropLog() (Obstacle, error) {
 	s := x.store
-	s.checkpointing.Lock()
-	defer s.checkpointing.Unlock()
+	s.Checkpointer.mu.Lock()
+	defer s.Checkpointer.mu.Unlock()
 	switch err := s.dropLog(); {
 	case err != nil || !x.log().HoldsSealed():
 		return "", err
-	case s.engine.Shipped() <= s.checkpoints.covered:
+	case s.engine.Shipped() <= s.Checkpointer.covered:
 		return awaitsShipping, nil
 	case s.engine.Replica != nil:
 		return awaitsFollowers, nil
@@ -218,8 +218,8 @@ func (x *Scrub) awaitBackups() (Obstacle, error) {
 
 // deleteLogCopies deletes the copies of the log that a crash, or a failed deletion, has left of earlier backups.
 func (s *Store) deleteLogCopies() error {
-	s.checkpointing.Lock() // no backup begins meanwhile
-	defer s.checkpointing.Unlock()
+	s.Checkpointer.mu.Lock() // no backup begins meanwhile
+	defer s.Checkpointer.mu.Unlock()
 	copies := []string{filepath.Join(s.dir.Path, backupDir), filepath.Join(s.dir.Path, baseDir)}
 	var err error
 	if s.engine.Replica != nil {
@@ -288,10 +288,10 @@ func (x *Scrub) emptyCache() (Obstacle, error) {
 	busy := false
 	s.engine.LockedFor(engine.TaskScrub, func() {
 		isReplaced := func(id queend.FileID) bool { return s.Files.InBucket(id) && s.isUnusedObject(id) }
-		busy = slices.ContainsFunc(append(s.Files.PinnedFiles(), s.objects.fetching()...), isReplaced)
+		busy = slices.ContainsFunc(append(s.Files.PinnedFiles(), s.Objects.fetching()...), isReplaced)
 	})
 	if !busy {
-		if emptied, err := s.objects.cache.erase(); emptied || err != nil {
+		if emptied, err := s.Objects.cache.erase(); emptied || err != nil {
 			return "", err
 		}
 	}

@@ -33,7 +33,7 @@ func (s *Store) writeSegment(
 		if err == nil || permanent || try == writeTries {
 			return f, err
 		}
-		s.engine.Report(j, err)
+		s.engine.Tasks.Report(j, err)
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *Store) writeSegment(
 func (s *Store) discard(files ...writtenFile) {
 	for i := range files {
 		if err := os.Remove(s.dir.Segment(files[i].id)); err != nil {
-			s.engine.Report(engine.TaskDelete, err)
+			s.engine.Tasks.Report(engine.TaskDelete, err)
 			s.Files.Retire(files[i].id, 0)
 		}
 	}
@@ -110,13 +110,13 @@ func (s *Store) install(
 				part = s.fitOneStep(part)
 			}
 			rest = rest[len(part):]
-			rec := s.engine.BeginLocal()
+			rec := s.engine.Local.Begin()
 			if first {
 				s.installing = append(s.installing, f.id)
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
 			}
 			rec.Add(&state.FileRuns{ID: f.id, Replaces: replaces, Runs: part})
-			lsn = s.engine.CommitLocal(rec)
+			lsn = s.engine.Local.Commit(rec)
 			if len(rest) == 0 {
 				s.installing = slices.DeleteFunc(s.installing, func(id queend.FileID) bool { return id == f.id })
 			}
@@ -124,12 +124,12 @@ func (s *Store) install(
 			for i := range part {
 				if p := s.state.Partitions.Get(part[i].Partition); p != nil {
 					s.state.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
-					s.noteRun(p, &part[i].Run)
+					s.Merger.noteRun(p, &part[i].Run)
 				}
 			}
-			s.inheritAge(f.id, replaces)
+			s.Merger.inheritAge(f.id, replaces)
 			if len(replaces) == 0 {
-				s.flushedRuns += len(part)
+				s.Flusher.flushedRuns += len(part)
 			}
 		})
 		s.step("runs announced")

@@ -47,9 +47,9 @@ func (s *Store) SyncLog() error {
 }
 
 // dropLog drops the log that neither recovery nor the bucket needs. On a member, the cluster sees to the second
-// condition. The caller holds s.checkpointing.
+// condition. The caller holds Checkpointer.mu.
 func (s *Store) dropLog() error {
-	c := &s.checkpoints
+	c := s.Checkpointer
 	if s.engine.Replica != nil {
 		return s.engine.Log.DropThrough(c.covered)
 	}

@@ -26,11 +26,12 @@ func (s *Store) Stats() StorageStats {
 	st := s.state
 	out := StorageStats{
 		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshIDs: st.TailIDs.Len(), FreshBytes: st.TailIDs.Bytes(),
-		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.engine.Wheel.Len(),
-		Checkpoints: s.made.count.Load(), CheckpointAge: max(s.engine.Config.Now()-s.made.cutAt.Load(), 0),
+		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.engine.Wheel.Pending.Len(),
+		Checkpoints:   s.Checkpointer.made.count.Load(),
+		CheckpointAge: max(s.engine.Config.Now()-s.Checkpointer.made.cutAt.Load(), 0),
 	}
-	if s.index != nil {
-		index := s.index.Stats()
+	if s.IDIndex.index != nil {
+		index := s.IDIndex.index.Stats()
 		out.IDCacheBytes += index.FilterBytes
 		out.DedupIndexBytes = index.FileBytes
 	}

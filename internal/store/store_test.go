@@ -89,7 +89,7 @@ func TestAFailedFlushLeavesNoFiles(t *testing.T) {
 	for id := range queend.FileID(writeTries) {
 		r.must(os.Mkdir(r.dir.Segment(id+2), 0o700))
 	}
-	if _, err := r.Flush(); !errors.Is(err, os.ErrExist) {
+	if _, err := r.Flusher.Flush(); !errors.Is(err, os.ErrExist) {
 		t.Fatalf("flush: %v", err)
 	}
 	if _, err := os.Stat(r.dir.Segment(1)); !errors.Is(err, os.ErrNotExist) {
@@ -107,10 +107,10 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 	for _, name := range numberedIDs("queue", 50) {
 		r.push(name, 1, "a") // a base that is worth deltas
 	}
-	r.must(r.CheckpointNow(true, false))
-	lsn, globals := r.cut()
-	serial := r.checkpoints.serial
-	_, err := r.writeCheckpoint(datadir.CheckpointHeader{Serial: serial, Base: serial, LSN: lsn}, globals)
+	r.must(r.Checkpointer.Run(true, false))
+	lsn, globals := r.Checkpointer.cut()
+	serial := r.Checkpointer.serial
+	_, err := r.Checkpointer.writeCheckpoint(datadir.CheckpointHeader{Serial: serial, Base: serial, LSN: lsn}, globals)
 	r.must(err)
 	r.state.EndSnapshot(false)
 	id := r.push("q", 1, "b").ID
@@ -136,8 +136,8 @@ func TestACheckpointRestsOnTheDeletionOfATailThatItCouldNotFlush(t *testing.T) {
 			})
 		}
 	}
-	r.must(r.CheckpointNow(true, false))
-	if durable := r.Chains()[0].Newest().Durable; deleted == 0 || durable < deleted {
+	r.must(r.Checkpointer.Run(true, false))
+	if durable := r.Checkpointer.Chains()[0].Newest().Durable; deleted == 0 || durable < deleted {
 		t.Errorf("the checkpoint has waited for record %d, and the deletion is record %d", durable, deleted)
 	}
 }

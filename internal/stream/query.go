@@ -151,7 +151,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	}
 	w.Set(key, value, state.Never)
 	if out.Fresh { // a full store must not refuse the reset that would make room
-		err = cmp.Or(w.Check(), svc.engine.DiskRefusal())
+		err = cmp.Or(w.Check(), svc.engine.Disk.Refusal())
 	}
 	if err == nil {
 		svc.engine.Commit(rec)

@@ -34,7 +34,7 @@ func discardedRows(listed state.Key) state.Key {
 // Sweep deletes the rows that a reset has discarded, and those of deleted partitions.
 func (svc *Service) Sweep() {
 	orphans := 0
-	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Stopping(); steps++ {
+	for steps, more := 0, true; more && steps < sweepSteps && !svc.engine.Tasks.Stopping(); steps++ {
 		svc.engine.LockedFor(engine.TaskSweep, func() {
 			svc.reads.rotate(svc.engine.Now())
 			more = svc.engine.Plans()

@@ -46,7 +46,7 @@ func (svc *Service) readBodies(job engine.TaskKind, timers []state.Timer) []stor
 		left = left[n:]
 	}
 	if failed != nil {
-		svc.engine.LogFailure(slog.LevelError, "timers: reading payloads failed", failed)
+		svc.engine.Tasks.LogFailure(slog.LevelError, "timers: reading payloads failed", failed)
 	}
 	return all
 }

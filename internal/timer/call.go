@@ -79,10 +79,10 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 		return nil, err
 	}
 	if c.Bytes > 0 {
-		if err := svc.engine.Allow(tenant, engine.RateWrite); err != nil {
+		if err := svc.engine.Rates.Allow(tenant, engine.RateWrite); err != nil {
 			return nil, err
 		}
-		release, err := svc.engine.Admit(ctx, c.Bytes)
+		release, err := svc.engine.Admission.Admit(ctx, c.Bytes)
 		if err != nil {
 			return nil, err
 		}
@@ -179,8 +179,8 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	old, found := c.svc.state.Timers.Get(t.Key)
 	if found {
 		res.Status, t.Created = Rescheduled, old.Created
-	} else if c.svc.engine.AllowanceFor(rec) == 0 {
-		return c.svc.engine.MemoryRefusal(op.Queue)
+	} else if c.svc.engine.Memory.AllowanceFor(rec) == 0 {
+		return c.svc.engine.Memory.Refusal(op.Queue)
 	}
 	if s.recurrence != nil {
 		now, all := rec.Timestamp+c.svc.state.Clock.Offset(), c.svc.slotsOf(s.recurrence, t.Created)
@@ -274,7 +274,7 @@ func (c *Call) Load() error {
 	}
 	for t := range c.svc.withBodies(engine.Request, c.missing) {
 		if t.err != nil {
-			c.svc.engine.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
+			c.svc.engine.Tasks.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
 		}
 		c.loaded[t.Body] = cancelled{bytes.Clone(t.body.TxnID), t.body.Cron}
 	}

@@ -97,7 +97,7 @@ func (svc *Service) wastefulPartitions() cuts {
 	var total, tolerated int64
 	svc.eachBodyPartition(engine.TaskTimerCompaction, func(partitions []*state.Partition) {
 		tolerated = wastePerTimer * int64(svc.state.Timers.Len())
-		mayWrite := svc.engine.DiskRefusal() == nil
+		mayWrite := svc.engine.Disk.Refusal() == nil
 		for _, p := range partitions {
 			used := svc.state.TimerBodies[p.ID]
 			if _, stuck := svc.unmovable[p.ID]; stuck || used > 0 && !mayWrite {
@@ -131,19 +131,19 @@ func (svc *Service) vacate(at cuts) (done bool, err error) {
 		if size < stepBytes {
 			continue
 		}
-		if err := svc.moveBatch(batch, at, pacer, overdue); err != nil || svc.engine.Stopping() {
+		if err := svc.moveBatch(batch, at, pacer, overdue); err != nil || svc.engine.Tasks.Stopping() {
 			return false, err
 		}
 		batch, size = batch[:0], 0
 	}
 	err = svc.moveBatch(batch, at, pacer, overdue)
-	return err == nil && !svc.engine.Stopping(), err
+	return err == nil && !svc.engine.Tasks.Stopping(), err
 }
 
 // moveBatch reads bodies together, because they share blocks, and moves them in parts.
 func (svc *Service) moveBatch(batch []state.Timer, at cuts, pacer *store.Pacer, overdue func() bool) error {
 	left := svc.readBodies(engine.TaskTimerCompaction, batch)
-	for len(left) > 0 && !svc.engine.Stopping() {
+	for len(left) > 0 && !svc.engine.Tasks.Stopping() {
 		n := min(partTimers, len(left))
 		if overdue() {
 			n = len(left)
@@ -166,7 +166,7 @@ func (svc *Service) move(timers []stored, at cuts) error {
 	}
 	svc.firing.Lock()
 	defer svc.firing.Unlock()
-	release, err := svc.engine.Admit(context.Background(), size)
+	release, err := svc.engine.Admission.Admit(context.Background(), size)
 	if err != nil {
 		return err
 	}

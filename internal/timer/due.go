@@ -51,7 +51,7 @@ func (svc *Service) Added(firesAt int64) {
 	}
 	if at := min(firesAt, svc.engine.Now()+state.Minute); at < svc.armedAt {
 		svc.armedAt = at
-		svc.engine.Schedule(at, sched.Key{Kind: svc.wheelKind})
+		svc.engine.Wheel.Schedule(at, sched.Key{Kind: svc.wheelKind})
 	}
 }
 
@@ -74,8 +74,8 @@ func (svc *Service) Fire() error {
 		return nil
 	}
 	w := writes{svc: svc}
-	for !svc.engine.Stopping() {
-		svc.engine.NoteClockStep(engine.TaskTimers) // so that nothing fires early after a step backwards
+	for !svc.engine.Tasks.Stopping() {
+		svc.engine.Clock.NoteStep(engine.TaskTimers) // so that nothing fires early after a step backwards
 		rewinding := svc.rewind()
 		due, size, now := svc.takeDue()
 		if len(due) == 0 && rewinding {
@@ -95,7 +95,7 @@ func (svc *Service) Fire() error {
 
 // heldBack reports whether no timer at all may fire (T19). The caller holds the lock.
 func (svc *Service) heldBack() bool {
-	return svc.state.Maintenance || svc.state.Switches.NoFiring || svc.state.Held() || svc.engine.DiskRefusal() != nil
+	return svc.state.Maintenance || svc.state.Switches.NoFiring || svc.state.Held() || svc.engine.Disk.Refusal() != nil
 }
 
 // takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and
@@ -172,7 +172,7 @@ func (w *writes) admit(size int64) error {
 			return err
 		}
 	}
-	release, err := w.svc.engine.Admit(context.Background(), size)
+	release, err := w.svc.engine.Admission.Admit(context.Background(), size)
 	if err == nil {
 		w.bytes, w.releases = w.bytes+size, append(w.releases, release)
 	}
@@ -209,5 +209,5 @@ func (svc *Service) fireRound(timers []state.Timer, now int64) {
 			firings = firings[n:]
 		}
 	}
-	svc.engine.Report(engine.TaskTimers, failed)
+	svc.engine.Tasks.Report(engine.TaskTimers, failed)
 }

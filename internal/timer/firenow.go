@@ -45,7 +45,7 @@ func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key st
 }
 
 func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
-	release, err := svc.engine.Admit(ctx, t.BodyBytes)
+	release, err := svc.engine.Admission.Admit(ctx, t.BodyBytes)
 	if err != nil {
 		return Fired{}, err
 	}
@@ -92,10 +92,10 @@ func (svc *Service) checkEarlyFiring(t *stored) error {
 		return engine.Refuse(engine.CodeMaintenance, `no timer fires after a restore until "queend maintenance -release"`)
 	case svc.state.Maintenance:
 		return engine.Refuse(engine.CodeMaintenance, "no timer fires during push maintenance")
-	case svc.engine.MemoryLevel() == engine.MemoryExhausted:
-		return svc.engine.MemoryRefusal(t.Space)
+	case svc.engine.Memory.Level() == engine.MemoryExhausted:
+		return svc.engine.Memory.Refusal(t.Space)
 	}
-	return svc.engine.DiskRefusal()
+	return svc.engine.Disk.Refusal()
 }
 
 // asRefusal converts the refusal of a step, if there is one, for a client.

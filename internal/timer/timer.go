@@ -50,7 +50,7 @@ func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLette
 		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
 		unmovable: map[queend.PartitionID]stored{}, jobs: map[state.QueueKey]*jobIndex{},
 	}
-	svc.wheelKind = e.RegisterTimer(svc.onWheel)
+	svc.wheelKind = e.Wheel.Register(svc.onWheel)
 	return svc
 }
 

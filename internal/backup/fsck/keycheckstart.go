@@ -115,7 +115,7 @@ func (svc *KeyChecker) logFindings() {
 	if r.Doubtful.Count > 0 {
 		svc.engine.Config.Log.Warn("no encryption key decrypts a stored value; "+advice, "found", r.Doubtful.First)
 	}
-	if r.Unread.Count > 0 && svc.engine.Background.Err() == nil {
+	if r.Unread.Count > 0 && svc.engine.Tasks.Context.Err() == nil {
 		svc.engine.Config.Log.Warn("stored data could not be read to check the encryption key; "+advice,
 			"error", r.Unread.First)
 	}
@@ -123,7 +123,7 @@ func (svc *KeyChecker) logFindings() {
 
 // readCold examines the beginning of each stretch in cold, and keeps those for which the bucket has failed.
 func (svc *KeyChecker) readCold(wait time.Duration) {
-	ctx, cancel := context.WithTimeout(engine.WithTask(svc.engine.Background, engine.TaskKeyCheck), wait)
+	ctx, cancel := context.WithTimeout(engine.WithTask(svc.engine.Tasks.Context, engine.TaskKeyCheck), wait)
 	defer cancel()
 	sample := svc.cold
 	messages, errs := make([][]segment.Message, len(sample)), make([]error, len(sample))

@@ -50,10 +50,10 @@ func (r *restorer) ownObjects(ctx context.Context, rebuild *store.Rebuild, route
 		}
 	}
 	adopted := func(o *state.Object) bool { return slices.Contains(sources, o.Timeline) }
-	if err := rebuild.RetireObjectFiles(adopted); err != nil {
+	if err := rebuild.Objects.RetireFiles(adopted); err != nil {
 		return err
 	}
-	if rebuild.AnyInBucket() == nil {
+	if rebuild.Objects.AnyInBucket() == nil {
 		return forgetUnused(rebuild)
 	}
 	if r.Resume {
@@ -91,7 +91,7 @@ func (r *restorer) newOwner(rebuild *store.Rebuild) (owner timeline.Owner, err e
 
 // needed lists the objects that are only in the bucket, and counts them in r.objects.
 func (r *restorer) needed(rebuild *store.Rebuild) []state.ObjectInfo {
-	objects := rebuild.ObjectsInBucket()
+	objects := rebuild.Objects.InBucket()
 	for i := range objects {
 		r.objects.Count, r.objects.Bytes = r.objects.Count+1, r.objects.Bytes+objects[i].Bytes
 	}

@@ -32,7 +32,7 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, route *ro
 		err = unreachable
 	}
 	if err == nil {
-		res.LSN, res.Digest, err = rebuild.Digest(ctx)
+		res.LSN, res.Digest, err = rebuild.Checkpointer.Digest(ctx)
 	}
 	if err == nil {
 		if pending, _ := rebuild.Engine.State.SpoolPartitions(); pending != nil {

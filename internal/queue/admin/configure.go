@@ -135,10 +135,10 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if err := checkDelivery(svc.state.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
-	if ev.isNew && svc.engine.GrowthAllowance() == 0 {
-		return nil, nil, svc.engine.MemoryRefusal(c.Queue)
+	if ev.isNew && svc.engine.Memory.GrowthAllowance() == 0 {
+		return nil, nil, svc.engine.Memory.Refusal(c.Queue)
 	}
-	return ev, &before, svc.engine.CheckQueueSet(ev.set)
+	return ev, &before, svc.engine.Memory.CheckQueueSet(ev.set)
 }
 
 // presetOf returns the settings of Configure.Preset (P10).

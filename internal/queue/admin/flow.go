@@ -44,11 +44,11 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 	}
 	var status FlowStatus
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
-		if err := svc.engine.CheckNewFlow(q, group); err != nil {
+		if err := svc.engine.Memory.CheckNewFlow(q, group); err != nil {
 			return err
 		}
 		f := q.Flows[group]
-		if err := svc.engine.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
+		if err := svc.engine.Memory.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
 			return err
 		}
 		unchanged := f != nil && *f.Policy == policy

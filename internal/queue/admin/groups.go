@@ -24,7 +24,7 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 		rec := svc.engine.Begin()
 		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
 			existed = true
-			err = svc.engine.CheckGroupGone(g)
+			err = svc.engine.Memory.CheckGroupGone(g)
 			if err != nil {
 				return
 			}
@@ -118,7 +118,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 					ev.Seed = at // the group has not popped, so no implied cursor moves
 				}
 			})
-			err = svc.engine.AddGroupSet(rec, changed)
+			err = svc.engine.Memory.AddGroupSet(rec, changed)
 			if err != nil {
 				return
 			}

@@ -101,7 +101,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	if err != nil {
 		return Imported{}, err
 	}
-	release, err := svc.engine.Admit(ctx, size)
+	release, err := svc.engine.Admission.Admit(ctx, size)
 	if err != nil {
 		return Imported{}, err
 	}
@@ -252,7 +252,7 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	if p.rec.Size() > engine.MaxAtomicRecord {
 		return p.out, errImportTooLarge
 	}
-	return p.out, p.svc.engine.CheckGrowth(p.queue.Name, len(p.partitions)+p.out.Groups+len(p.deadLetters))
+	return p.out, p.svc.engine.Memory.CheckGrowth(p.queue.Name, len(p.partitions)+p.out.Groups+len(p.deadLetters))
 }
 
 // partition finds a partition, or plans it.
@@ -276,7 +276,7 @@ func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
 	if g == nil {
 		g, err = p.register(in)
 	} else if !g.Popped {
-		err = p.svc.engine.AddGroupSet(p.rec, g.Activation())
+		err = p.svc.engine.Memory.AddGroupSet(p.rec, g.Activation())
 	}
 	if err != nil {
 		return err
@@ -335,7 +335,7 @@ func (p *importPlan) register(in *ImportGroup) (*state.Group, error) {
 	}
 	ev := p.svc.engine.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.out.Groups++
-	return ev.Preview(p.queue), p.svc.engine.AddGroupSet(p.rec, ev)
+	return ev.Preview(p.queue), p.svc.engine.Memory.AddGroupSet(p.rec, ev)
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {

@@ -60,7 +60,7 @@ func (svc *Service) ImportMessages(ctx context.Context, in MessageImport) ([]Imp
 	if err != nil {
 		return nil, 0, err
 	}
-	release, err := svc.engine.Admit(ctx, size)
+	release, err := svc.engine.Admission.Admit(ctx, size)
 	if err != nil {
 		return nil, 0, err
 	}

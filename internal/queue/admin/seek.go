@@ -125,18 +125,18 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 func (s *seeker) checkMemory(q *state.Queue) (err error) {
 	svc, to := s.svc, s.req.To
 	if q.Groups[s.req.Group] == nil {
-		err = svc.engine.CheckNewGroup(q)
+		err = svc.engine.Memory.CheckNewGroup(q)
 	}
 	if _, registration := svc.seekGroup(svc.engine.Begin(), q, s.req.Group, to); registration != nil {
-		err = cmp.Or(err, svc.engine.CheckGroupSet(registration))
+		err = cmp.Or(err, svc.engine.Memory.CheckGroupSet(registration))
 	}
 	if err != nil || s.req.Partition != nil || to.ToEnd {
 		return err
 	}
 	if to.ToBeginning {
-		return svc.engine.CheckSeek(q, s.req.Group, state.BeforeAll)
+		return svc.engine.Memory.CheckSeek(q, s.req.Group, state.BeforeAll)
 	}
-	return svc.engine.CheckSeek(q, s.req.Group, svc.state.Clock.Steady(to.At))
+	return svc.engine.Memory.CheckSeek(q, s.req.Group, svc.state.Clock.Steady(to.At))
 }
 
 // checkOffset refuses an offset that means nothing for the request.

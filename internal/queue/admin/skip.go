@@ -139,7 +139,7 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 	case x.damaged && x.req.DeadLetter:
 		text = fmt.Sprintf("the message at offset %d is damaged or lost, so it can be skipped only without deadLetter", head)
 	case !g.Popped:
-		return x.svc.engine.CheckGroupSet(g.Activation())
+		return x.svc.engine.Memory.CheckGroupSet(g.Activation())
 	default:
 		return nil
 	}

@@ -73,7 +73,7 @@ type CyclePush struct {
 func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 	x := &cyclePlan{Cycle: c}
 	if size := c.RowBytes + c.PushBytes(); size > 0 { // a full disk must not keep a stream from acking
-		release, err := svc.engine.Admit(ctx, size)
+		release, err := svc.engine.Admission.Admit(ctx, size)
 		if err != nil {
 			return CycleOutcome{}, err
 		}

@@ -96,16 +96,16 @@ func (x *cyclePlan) ackTarget() (*ackTarget, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := a.svc.engine.CheckNewGroup(q); err != nil {
+		if err := a.svc.engine.Memory.CheckNewGroup(q); err != nil {
 			return nil, err
 		}
 		registration := a.svc.engine.NewGroup(a.rec, q.ID, name, sub, false)
-		if err := a.svc.engine.AddGroupSet(a.rec, registration); err != nil {
+		if err := a.svc.engine.Memory.AddGroupSet(a.rec, registration); err != nil {
 			return nil, err
 		}
 		g = &state.Group{ID: registration.ID, Queue: q, Name: name} // stands in until the record is applied
 	} else if !g.Popped {
-		if err := a.svc.engine.AddGroupSet(a.rec, g.Activation()); err != nil {
+		if err := a.svc.engine.Memory.AddGroupSet(a.rec, g.Activation()); err != nil {
 			return nil, err
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // noteDraining lets the record use the memory's reserve if its acks complete a leased message (A20). Otherwise no
 // worker that passes its messages on could drain its queue.
 func (a *ackPlan) noteDraining() {
-	if a.svc.engine.MemoryLevel() < engine.MemoryFull {
+	if a.svc.engine.Memory.Level() < engine.MemoryFull {
 		return
 	}
 	a.rec.Drains = slices.ContainsFunc(a.order, func(t *ackTarget) bool { return t.completesLeased(a.rec.Timestamp) })
@@ -21,7 +21,7 @@ func (a *ackPlan) noteDraining() {
 func (a *ackPlan) commitDraining() queend.LSN {
 	timers := a.svc.state.Timers.Len()
 	lsn := a.svc.engine.CommitWithTime(a.rec)
-	a.svc.engine.ChargeReserve(int(a.rec.Partitions) + a.svc.state.Timers.Len() - timers)
+	a.svc.engine.Memory.ChargeReserve(int(a.rec.Partitions) + a.svc.state.Timers.Len() - timers)
 	return lsn
 }
 

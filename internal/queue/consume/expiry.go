@@ -88,7 +88,7 @@ func (p *popPlan) awaitRoom() error {
 		return nil
 	}
 	p.filed = false
-	if release, err := p.svc.engine.Admit(p.ctx, 0); err == nil {
+	if release, err := p.svc.engine.Admission.Admit(p.ctx, 0); err == nil {
 		release()
 	}
 	return p.svc.engine.Await(p.ctx, p.lsn)

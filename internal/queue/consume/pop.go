@@ -267,7 +267,7 @@ func (p *popPlan) attempt() step {
 		return p.paused()
 	}
 	p.failed = p.resolve()
-	if p.failed == nil && svc.engine.HasDeadGrowth() {
+	if p.failed == nil && svc.engine.Memory.HasDeadGrowth() {
 		p.failed = p.checkDeadGrowth()
 	}
 	if p.failed != nil {
@@ -503,11 +503,11 @@ func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int 
 // unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
 // nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
 func (p *popPlan) unsweptGroup() *state.Group {
-	if !p.svc.engine.AnySweep() || p.req.Pinned {
+	if !p.svc.engine.Sweeps.Any() || p.req.Pinned {
 		return nil
 	}
 	for _, g := range p.groups() {
-		if p.svc.engine.IsSweeping(g) {
+		if p.svc.engine.Sweeps.Has(g) {
 			return g
 		}
 	}

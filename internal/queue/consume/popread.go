@@ -116,7 +116,7 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 func (p *popPlan) read() error {
 	if g := p.unswept; g != nil {
 		p.unswept = nil
-		p.svc.engine.Locked(func() { p.svc.engine.ContinueSweep(g) })
+		p.svc.engine.Locked(func() { p.svc.engine.Sweeps.Continue(g) })
 	}
 	if ended := p.otherRead; ended != nil {
 		p.otherRead = nil

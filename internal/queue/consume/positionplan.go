@@ -71,15 +71,15 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 			return &engine.Rollback{Reason: reasonBadRequest, Text: err.Error()}
 		}
 		if q := x.svc.state.Queues[queue]; q != nil && x.refused == nil {
-			x.refused = x.svc.engine.CheckNewGroup(q)
+			x.refused = x.svc.engine.Memory.CheckNewGroup(q)
 		}
 		ev := x.svc.engine.NewGroup(x.rec, queue, pos.Group, sub, false)
-		x.refused = cmp.Or(x.refused, x.svc.engine.AddGroupSet(x.rec, ev))
+		x.refused = cmp.Or(x.refused, x.svc.engine.Memory.AddGroupSet(x.rec, ev))
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
-		if x.refused == nil && x.svc.engine.AllowanceFor(x.rec) == 0 {
-			x.refused = x.svc.engine.MemoryRefusal(pos.Queue)
+		if x.refused == nil && x.svc.engine.Memory.AllowanceFor(x.rec) == 0 {
+			x.refused = x.svc.engine.Memory.Refusal(pos.Queue)
 		}
 		ev := x.svc.engine.NewPartition(x.rec, queue, partition.name)
 		x.rec.AddPartition(ev, x.svc.engine.FirstOffset(x.svc.state.Queues[queue]))
@@ -148,7 +148,7 @@ func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
 func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
 	if g := x.svc.state.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
-		x.refused = cmp.Or(x.refused, x.svc.engine.AddGroupSet(x.rec, g.Activation()))
+		x.refused = cmp.Or(x.refused, x.svc.engine.Memory.AddGroupSet(x.rec, g.Activation()))
 		x.activated[g.ID] = true
 	}
 	var old *state.Cursor
@@ -163,7 +163,7 @@ func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
 	}
 	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, offset)})
 	if len(text) > len(metadata) {
-		x.refused = cmp.Or(x.refused, x.svc.engine.CheckRoomFor("the metadata of positions", x.rec))
+		x.refused = cmp.Or(x.refused, x.svc.engine.Memory.CheckRoomFor("the metadata of positions", x.rec))
 	}
 	if metadata != text {
 		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: text})

@@ -63,7 +63,7 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	} else {
 		registration = g.Activation()
 	}
-	if err := svc.engine.AddGroupSet(rec, registration); err != nil {
+	if err := svc.engine.Memory.AddGroupSet(rec, registration); err != nil {
 		return nil, err
 	}
 	if filter != nil {
@@ -77,9 +77,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
 	switch {
 	case q == nil:
-		return svc.engine.CheckGrowth(r.Queue, 1)
+		return svc.engine.Memory.CheckGrowth(r.Queue, 1)
 	case q.Groups[r.Group] == nil:
-		return svc.engine.CheckNewGroup(q)
+		return svc.engine.Memory.CheckNewGroup(q)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
 // checkDeadGrowth refuses a pop if the failures in one of its queues are filling the memory (A20).
 func (p *popPlan) checkDeadGrowth() error {
 	for _, g := range p.groups() {
-		err := p.svc.engine.CheckDeadGrowth(g.Queue)
+		err := p.svc.engine.Memory.CheckDeadGrowth(g.Queue)
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (p *popPlan) checkDeadGrowth() error {
 
 // checkLabelMemory is checkMemory for a new label. It is allowed if a pop of one of its queues would be.
 func (svc *Service) checkLabelMemory(r *PopRequest, key state.LabelKey) error {
-	refused := svc.engine.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
+	refused := svc.engine.Memory.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
 	if refused == nil {
 		return nil
 	}
@@ -216,9 +216,9 @@ func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) (err
 			continue
 		}
 		if g := q.Groups[label.Group]; g == nil {
-			err = svc.engine.AddGroupSet(rec, svc.engine.NewLabelGroup(rec, q.ID, label))
+			err = svc.engine.Memory.AddGroupSet(rec, svc.engine.NewLabelGroup(rec, q.ID, label))
 		} else if !g.Popped {
-			err = svc.engine.AddGroupSet(rec, g.Activation())
+			err = svc.engine.Memory.AddGroupSet(rec, g.Activation())
 		}
 	}
 	return err

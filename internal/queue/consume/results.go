@@ -62,9 +62,9 @@ func (a *ackPlan) admitResults(ctx context.Context, items []*AckItem) (release f
 	if err != nil {
 		return nil, err
 	}
-	admit := a.svc.engine.AdmitDraining
+	admit := a.svc.engine.Admission.AdmitDraining
 	if slices.ContainsFunc(items, func(it *AckItem) bool { return len(it.Result) > maxDrainingResultBytes }) {
-		admit = a.svc.engine.Admit
+		admit = a.svc.engine.Admission.Admit
 	}
 	release, err = admit(ctx, size)
 	if err == nil {
@@ -76,7 +76,7 @@ func (a *ackPlan) admitResults(ctx context.Context, items []*AckItem) (release f
 // storesAtOnce reports whether the results of an ack need neither a wait nor encryption.
 func (svc *Service) storesAtOnce(items []*AckItem) bool {
 	size, err := measureResults(items, false)
-	return err == nil && !svc.engine.Keys.HasKey && svc.engine.DiskRefusal() == nil && svc.engine.Admission.Fits(size)
+	return err == nil && !svc.engine.Keys.HasKey && svc.engine.Disk.Refusal() == nil && svc.engine.Admission.Fits(size)
 }
 
 // encryptResults is produce.Service.EncryptAhead for results.

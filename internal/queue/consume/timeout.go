@@ -36,13 +36,13 @@ type timeouts struct {
 
 func (t *timeouts) init(e *engine.Engine) {
 	t.Signal, t.engine = make(chan struct{}, 1), e
-	t.kind = e.RegisterTimer(func(int64, sched.Key) { engine.Notify(t.Signal) })
+	t.kind = e.Wheel.Register(func(int64, sched.Key) { engine.Notify(t.Signal) })
 }
 
 func (t *timeouts) checkAt(due int64) {
 	if due < t.due {
 		t.due = due
-		t.engine.Schedule(due, sched.Key{Kind: t.kind})
+		t.engine.Wheel.Schedule(due, sched.Key{Kind: t.kind})
 	}
 }
 
@@ -67,11 +67,11 @@ func (svc *Service) TimeOut() {
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), slices.Compare(a.lease[:], b.lease[:]))
 	})
 	for _, held := range overdue {
-		for from := queend.Offset(0); from != queend.NoOffset && !svc.engine.Stopping(); {
+		for from := queend.Offset(0); from != queend.NoOffset && !svc.engine.Tasks.Stopping(); {
 			var err error
 			from, err = svc.failSome(held, from)
 			if err != nil { // the lease cannot be renewed, so it expires
-				svc.engine.LogFailure(slog.LevelError, "timeouts: reading a message failed", err)
+				svc.engine.Tasks.LogFailure(slog.LevelError, "timeouts: reading a message failed", err)
 				break
 			}
 		}
@@ -133,7 +133,7 @@ func (h heldBy) limit(now int64) int64 {
 func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offset, err error) {
 	a := svc.newAckPlan(held.Partition.Queue.Tenant, "")
 	defer a.release()
-	a.waitUntil(svc.engine.Background)
+	a.waitUntil(svc.engine.Tasks.Context)
 	err = svc.engine.PlanFor(engine.TaskTimeouts, func() (done bool) {
 		a.begin()
 		next = queend.NoOffset

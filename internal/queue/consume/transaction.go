@@ -45,7 +45,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	}
 	size += riders.size() + resultBytes
 	if size > 0 {
-		release, err := svc.engine.Admit(ctx, size)
+		release, err := svc.engine.Admission.Admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
 		}

@@ -46,7 +46,7 @@ func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f 
 	rec.Totals.DeadLetters++
 	byConsumer := f.Text != Expired && f.Message.Offset != queend.NoOffset // that of a timer has no offset
 	if byConsumer {
-		svc.engine.NoteDeadGrowth(p.Queue.ID, 0)
+		svc.engine.Memory.NoteDeadGrowth(p.Queue.ID, 0)
 	}
 	return m.ID
 }

@@ -63,7 +63,7 @@ func (svc *Redriver) Start(ctx context.Context, tenant queend.ID, source string,
 		rec := svc.engine.Begin()
 		if h.queue.Groups[state.QueueMode] == nil {
 			all := state.Subscription{Mode: "all", Seed: state.BeforeAll}
-			if err := svc.engine.AddGroupSet(rec,
+			if err := svc.engine.Memory.AddGroupSet(rec,
 				svc.engine.NewGroup(rec, h.queue.ID, state.QueueMode, all, false)); err != nil {
 				return err
 			}

@@ -42,7 +42,7 @@ type run struct {
 func (svc *Redriver) Run() (failure error) {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	for again := true; again && svc.engine.Plans() && !svc.engine.Stopping(); {
+	for again := true; again && svc.engine.Plans() && !svc.engine.Tasks.Stopping(); {
 		again = false
 		runs, err := svc.findRuns()
 		failure = cmp.Or(failure, err)
@@ -106,7 +106,7 @@ func (r *run) isCurrent() bool {
 // group returns the group whose messages move, or nil if none may move now. The caller holds the lock.
 func (r *run) group() *state.Group {
 	s, g := r.svc.state, r.history.queue.Groups[state.QueueMode]
-	heldBack := s.Maintenance || s.PopMaintenance || s.Held() || r.svc.engine.DiskRefusal() != nil
+	heldBack := s.Maintenance || s.PopMaintenance || s.Held() || r.svc.engine.Disk.Refusal() != nil
 	frozen := r.svc.engine.FrozenUntil(r.history.queue.QueueKey) != nil
 	if heldBack || frozen || g == nil || g.Paused(r.svc.engine.Now()) || !r.isCurrent() {
 		return nil

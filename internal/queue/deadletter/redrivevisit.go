@@ -31,7 +31,7 @@ func (r *run) visit(id queend.PartitionID, left *budget) (done bool, err error) 
 	for i := range msgs {
 		size += int64(len(msgs[i].Payload) + len(msgs[i].Headers))
 	}
-	release, err := r.svc.engine.Admit(context.Background(), size)
+	release, err := r.svc.engine.Admission.Admit(context.Background(), size)
 	if err != nil {
 		return false, err
 	}

@@ -258,7 +258,7 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 		r.releaseBudget()
 		r.releaseBudget = nil
 	}
-	release, err := r.svc.engine.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
+	release, err := r.svc.engine.Admission.Admit(ctx, int64(len(payload)+len(r.item.Headers)+len(r.item.TxnID)+64))
 	r.releaseBudget = release
 	return err
 }

@@ -50,9 +50,9 @@ func New(e *engine.Engine) *Dispatcher {
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
 		unions: map[*state.Partition]jobUnion{}, wide: map[*state.Group]bool{},
 	}
-	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
-	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
-	d.pauseTimer, d.flowTimer = e.RegisterTimer(d.onPauseTimer), e.RegisterTimer(d.onFlowTimer)
+	d.readinessTimer = e.Wheel.Register(d.onReadinessTimer)
+	d.deadlineTimer, d.wakeTimer = e.Wheel.Register(d.onWaiterTimer), e.Wheel.Register(d.onWaiterTimer)
+	d.pauseTimer, d.flowTimer = e.Wheel.Register(d.onPauseTimer), e.Wheel.Register(d.onFlowTimer)
 	return d
 }
 
@@ -96,7 +96,7 @@ type Group struct {
 // partition.
 func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
 	if p.Listed && Of(g).Alarms.set(p.ID, due) {
-		d.engine.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.ID), B: uint64(g.ID)})
+		d.engine.Wheel.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.ID), B: uint64(g.ID)})
 	}
 }
 

@@ -83,7 +83,7 @@ func (d *Dispatcher) sweepGroup(g *state.Group) {
 	if !g.Popped {
 		return
 	}
-	d.engine.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) {
+	d.engine.Sweeps.Start(g, g.Queue.WalkBusy(), func(p *state.Partition) {
 		settled := p.IsCopy() && p.Settle() // an object may be in the middle of a change
 		if !settled {
 			d.examineView(p, g, d.engine.Now())
@@ -148,7 +148,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	}
 	unlinkLabels(g)
 	d.unschedule(g)
-	d.engine.StopSweep(g)
+	d.engine.Sweeps.Stop(g)
 	delete(d.wide, g)
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))

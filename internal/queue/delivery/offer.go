@@ -50,7 +50,7 @@ func (d *Dispatcher) arm(s *scheduled, now int64) {
 	due := s.Due(now)
 	if at := min(max(due, now+1), now+state.Minute); due < state.Never && at < s.armedAt {
 		s.armedAt = at
-		d.engine.Schedule(at, sched.Key{Kind: d.flowTimer, A: uint64(s.group.ID)})
+		d.engine.Wheel.Schedule(at, sched.Key{Kind: d.flowTimer, A: uint64(s.group.ID)})
 	}
 }
 

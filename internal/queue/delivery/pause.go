@@ -18,7 +18,7 @@ func (d *Dispatcher) Paused(g *state.Group) bool {
 // armPause sets the timer for the end of a group's pause, if it has one.
 func (d *Dispatcher) armPause(g *state.Group) {
 	if d.Paused(g) && g.PausedUntil != state.Never {
-		d.engine.Schedule(g.PausedUntil, sched.Key{Kind: d.pauseTimer, A: uint64(g.ID)})
+		d.engine.Wheel.Schedule(g.PausedUntil, sched.Key{Kind: d.pauseTimer, A: uint64(g.ID)})
 	}
 }
 

@@ -119,13 +119,14 @@ const waiterGrain = 8 * state.Millisecond
 func (d *Dispatcher) ArmWaiter(w *Waiter) {
 	if !w.armed {
 		w.armed = true
-		d.engine.Schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain, sched.Key{Kind: d.deadlineTimer, A: w.arrival})
+		d.engine.Wheel.Schedule((w.due+waiterGrain-1)/waiterGrain*waiterGrain,
+			sched.Key{Kind: d.deadlineTimer, A: w.arrival})
 	}
 }
 
 // WakeAt wakes a waiter at a time before its deadline.
 func (d *Dispatcher) WakeAt(w *Waiter, due int64) {
-	d.engine.Schedule(due, sched.Key{Kind: d.wakeTimer, A: w.arrival})
+	d.engine.Wheel.Schedule(due, sched.Key{Kind: d.wakeTimer, A: w.arrival})
 }
 
 func (d *Dispatcher) onWaiterTimer(_ int64, k sched.Key) {

@@ -24,7 +24,7 @@ func (svc *Service) Lead() {
 	if len(pending) == 0 && err == nil {
 		return
 	}
-	failed := svc.engine.Attempt(engine.TaskErase, func() error {
+	failed := svc.engine.Tasks.Attempt(engine.TaskErase, func() error {
 		if err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (svc *Service) resume(id int64) error {
 	found, err := svc.erasures(engine.TaskErase, id-1, id) // it may have finished meanwhile
 	if err == nil && found[0].removedAt == 0 {
 		svc.noteLeading("removing messages")
-		err = removal{svc, svc.engine.Background, &found[0], new(Result), false}.run()
+		err = removal{svc, svc.engine.Tasks.Context, &found[0], new(Result), false}.run()
 	}
 	if err == nil {
 		engine.Notify(svc.LeadSignal)
@@ -109,9 +109,9 @@ func (svc *Service) needsRecord() bool {
 func (svc *Service) advanceLog(released int64) {
 	err := svc.release(released)
 	if _, works := svc.parts.Shipper.Writing(); works && err == nil {
-		_, err = svc.parts.Shipper.Publish(engine.WithTask(svc.engine.Background, engine.TaskErase), false)
+		_, err = svc.parts.Shipper.Publish(engine.WithTask(svc.engine.Tasks.Context, engine.TaskErase), false)
 	}
-	if err != nil && !svc.engine.Stopping() {
-		svc.engine.LogFailure(slog.LevelWarn, "erase: the old log cannot be dropped yet", err)
+	if err != nil && !svc.engine.Tasks.Stopping() {
+		svc.engine.Tasks.LogFailure(slog.LevelWarn, "erase: the old log cannot be dropped yet", err)
 	}
 }

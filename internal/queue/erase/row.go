@@ -89,7 +89,7 @@ func (svc *Service) release(id int64) error {
 		svc.engine.Commit(rec)
 	})
 	defer engine.Notify(svc.ScrubSignal)
-	return svc.engine.Log.Wait(svc.engine.Background, svc.engine.Log.Last())
+	return svc.engine.Log.Wait(svc.engine.Tasks.Context, svc.engine.Log.Last())
 }
 
 // erasures returns those with an id in (after, through], in order.

@@ -29,7 +29,8 @@ func (svc *Service) Scrub() {
 	if released <= svc.scrub.done {
 		return
 	}
-	if err := svc.engine.Attempt(engine.TaskScrub, func() error { return svc.advanceScrub(released) }); err != nil {
+	if err := svc.engine.Tasks.Attempt(engine.TaskScrub,
+		func() error { return svc.advanceScrub(released) }); err != nil {
 		svc.noteScrubbing(svc.describeFailure(err))
 	}
 }

@@ -21,7 +21,7 @@ type Batch struct {
 // overwrite buffer if it is large enough.
 func (svc *Service) PushInBatch(batch *Batch, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
-	if err = cmp.Or(err, svc.engine.DiskRefusal()); err != nil {
+	if err = cmp.Or(err, svc.engine.Disk.Refusal()); err != nil {
 		return nil, err
 	}
 	if len(items) > PartItems {

@@ -23,7 +23,7 @@ func (svc *Service) PlanCopy(
 	}
 	for _, tg := range p.targets.all {
 		if tg.createsPartition() {
-			svc.engine.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
+			svc.engine.Memory.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
 		}
 	}
 	p.Finish()

@@ -32,7 +32,7 @@ func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
 	}
 	switch {
 	case t.Named == state.LooksNamed(t.Due):
-	case !svc.engine.KeepsTwoTimes():
+	case !svc.engine.Clock.KeepsTwoTimes():
 		t.Named = !t.Named // it makes no difference, since the clock cannot step
 	case !t.Named:
 		t.Due++

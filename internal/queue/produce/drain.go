@@ -28,7 +28,7 @@ func (svc *Service) DrainSpool() error {
 			err = d.run()
 		}
 		if d == nil || err != nil {
-			svc.engine.Report(engine.TaskSpool, err)
+			svc.engine.Tasks.Report(engine.TaskSpool, err)
 			return err
 		}
 	}
@@ -39,7 +39,7 @@ func (svc *Service) DrainSpool() error {
 func (svc *Service) WakeDrain() { engine.Notify(svc.DrainSignal) }
 
 func (svc *Service) mayDrain() (yes bool) {
-	if svc.engine.Stopping() || !svc.engine.Plans() {
+	if svc.engine.Tasks.Stopping() || !svc.engine.Plans() {
 		return false
 	}
 	svc.engine.LockedFor(engine.TaskSpool, func() { yes = !svc.state.Maintenance })
@@ -191,7 +191,7 @@ func (r *spooledItem) joins(o *spooledItem) bool {
 // some fail, it sets them aside and retries the rest.
 func (d *drain) push(all []*spooledItem, size int64) error {
 	ctx := context.Background()
-	release, err := d.svc.engine.Admit(ctx, size)
+	release, err := d.svc.engine.Admission.Admit(ctx, size)
 	if err != nil {
 		return err
 	}

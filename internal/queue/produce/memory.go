@@ -15,11 +15,11 @@ const maxDrainingTargets = 1000
 // CheckMemory refuses the plan of a request if the memory gate does not allow what it adds (A20). Duplicates add
 // nothing.
 func (p *PushPlan) CheckMemory() error {
-	exhausted := p.svc.engine.MemoryLevel() == engine.MemoryExhausted
+	exhausted := p.svc.engine.Memory.Level() == engine.MemoryExhausted
 	if !exhausted && !slices.ContainsFunc(p.targets.all, (*target).addsEntities) {
 		return nil // the usual case
 	}
-	allowance := p.svc.engine.AllowanceFor(p.rec)
+	allowance := p.svc.engine.Memory.AllowanceFor(p.rec)
 	passes := p.rec.Drains && len(p.targets.all) <= max(maxDrainingTargets, allowance)
 	entities := 0
 	var refused *target
@@ -39,16 +39,16 @@ func (p *PushPlan) CheckMemory() error {
 		}
 	}
 	if refused != nil {
-		return p.svc.engine.GrowthRefusal(refused.queue.name, entities)
+		return p.svc.engine.Memory.GrowthRefusal(refused.queue.name, entities)
 	}
-	return p.svc.engine.CheckUnconsumed(unconsumed)
+	return p.svc.engine.Memory.CheckUnconsumed(unconsumed)
 }
 
 // CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate. At
 // MemoryExhausted their new partitions are slowed but not stopped, because what waits behind them may free memory.
 // It must be the last check of a plan.
 func (p *PushPlan) CheckMemoryReserve() error {
-	if p.svc.engine.MemoryLevel() < engine.MemoryExhausted {
+	if p.svc.engine.Memory.Level() < engine.MemoryExhausted {
 		return nil
 	}
 	partitions, queue := 0, ""
@@ -58,8 +58,8 @@ func (p *PushPlan) CheckMemoryReserve() error {
 			queue = tg.queue.name
 		}
 	}
-	if partitions > 0 && !p.svc.engine.TakeReserve(partitions) {
-		return p.svc.engine.MemoryRefusal(queue)
+	if partitions > 0 && !p.svc.engine.Memory.TakeReserve(partitions) {
+		return p.svc.engine.Memory.Refusal(queue)
 	}
 	return nil
 }
@@ -91,16 +91,16 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
 func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
-	allowance := svc.engine.GrowthAllowance()
+	allowance := svc.engine.Memory.GrowthAllowance()
 	if len(items)*(1+svc.mostGroupEntities(tenant, items)) <= allowance {
 		return svc.checkUnconsumedAhead(tenant, items)
 	}
-	if svc.engine.MemoryLevel() == engine.MemoryExhausted {
-		return svc.engine.MemoryRefusal(items[0].Queue)
+	if svc.engine.Memory.Level() == engine.MemoryExhausted {
+		return svc.engine.Memory.Refusal(items[0].Queue)
 	}
 	entities, seen := 0, map[partKey]bool{}
 	var refused *PushItem
-	most := svc.engine.MostGrowth()
+	most := svc.engine.Memory.MostGrowth()
 	for part := range slices.Chunk(items, PartItems) {
 		svc.engine.Locked(func() {
 			for i := range part {
@@ -117,7 +117,7 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 		}
 	}
 	if refused != nil {
-		return svc.engine.GrowthRefusal(refused.Queue, entities)
+		return svc.engine.Memory.GrowthRefusal(refused.Queue, entities)
 	}
 	return svc.checkUnconsumedAhead(tenant, items)
 }
@@ -176,7 +176,7 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 					added[q]++
 				}
 			}
-			err = svc.engine.CheckUnconsumed(added)
+			err = svc.engine.Memory.CheckUnconsumed(added)
 		})
 		if err != nil {
 			return err

@@ -61,7 +61,7 @@ func (svc *Service) Push(
 // admitItems checks items and reserves write budget for them.
 func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
 	if size, err = checkItems(items); err == nil {
-		release, err = svc.engine.Admit(ctx, size)
+		release, err = svc.engine.Admission.Admit(ctx, size)
 	}
 	return size, release, err
 }

@@ -78,7 +78,7 @@ func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 		return nil, err
 	}
 	size, err := checkItems(r.Items)
-	if err = cmp.Or(err, svc.engine.DiskRefusal()); err != nil {
+	if err = cmp.Or(err, svc.engine.Disk.Refusal()); err != nil {
 		return nil, err
 	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}

@@ -122,11 +122,11 @@ func (svc *Service) commitStep(step *migrationStep, key state.Key, end int64) er
 		}})
 		lsn = svc.engine.Commit(rec)
 	})
-	if err := svc.engine.Await(svc.engine.Background, lsn); err != nil {
+	if err := svc.engine.Await(svc.engine.Tasks.Context, lsn); err != nil {
 		return err
 	}
-	if err := svc.store.FlushIfDue(); err != nil {
+	if err := svc.store.Flusher.RunIfDue(); err != nil {
 		return err
 	}
-	return svc.store.CheckpointIfDue()
+	return svc.store.Checkpointer.RunIfDue()
 }

@@ -39,14 +39,14 @@ func (svc *Capacity) Run() (err error) {
 	lookup := svc.store.NewLocalLookup().For(engine.TaskOverflow)
 	defer lookup.Release()
 	var unreadable error // which must not stop the dropping
-	for more, round := svc.engine.Plans(), 1; more && err == nil && !svc.engine.Stopping(); round++ {
+	for more, round := svc.engine.Plans(), 1; more && err == nil && !svc.engine.Tasks.Stopping(); round++ {
 		if round%lookupRounds == 0 {
 			lookup.Release()
 		}
 		unreadable = cmp.Or(unreadable, svc.readUnread())
 		svc.engine.LockedFor(engine.TaskOverflow, func() {
 			for _, b := range svc.overfull {
-				svc.engine.ContinueSweep(b)
+				svc.engine.Sweeps.Continue(b)
 			}
 			svc.dropOverflow(lookup)
 			more = len(svc.overfull) > 0
@@ -71,7 +71,7 @@ func (svc *Capacity) dropOverflow(lookup *store.IDLookup) {
 // own time is exact, and so only the timestamps that decide the order are read.
 func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	svc.update(b)
-	if svc.engine.IsSweeping(b) || b.unread {
+	if svc.engine.Sweeps.Has(b) || b.unread {
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}

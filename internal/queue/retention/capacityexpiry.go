@@ -37,7 +37,7 @@ func (svc *Capacity) Expire() (err error) {
 		err = cmp.Or(err, svc.expire(id))
 	}
 	if len(due) > 0 {
-		svc.engine.Report(engine.TaskOverflow, err)
+		svc.engine.Tasks.Report(engine.TaskOverflow, err)
 	}
 	return err
 }
@@ -52,7 +52,7 @@ func (svc *Capacity) markUnread() {
 func (svc *Capacity) readUnread() error {
 	var unread []*backlog
 	svc.engine.LockedFor(engine.TaskOverflow, func() {
-		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.engine.IsSweeping(b) })
+		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.engine.Sweeps.Has(b) })
 	})
 	if len(unread) == 0 {
 		return nil
@@ -60,7 +60,7 @@ func (svc *Capacity) readUnread() error {
 	err := svc.Expire()
 	svc.engine.LockedFor(engine.TaskOverflow, func() {
 		for _, b := range unread {
-			b.unread = svc.engine.Stopping()
+			b.unread = svc.engine.Tasks.Stopping()
 		}
 	})
 	return err
@@ -126,7 +126,7 @@ func (svc *Capacity) withShare(id queend.PartitionID, do func(*backlog, *share))
 func (svc *Capacity) expire(id queend.PartitionID) (err error) {
 	var end queend.Offset
 	svc.withShare(id, func(_ *backlog, s *share) { end = s.partition.End })
-	for more := true; more && !svc.engine.Stopping(); {
+	for more := true; more && !svc.engine.Tasks.Stopping(); {
 		more, err = svc.readLifetimes(id, end)
 	}
 	err = cmp.Or(err, svc.expireJobs(id))

@@ -69,7 +69,7 @@ func (svc *Capacity) expireJobs(id queend.PartitionID) (err error) {
 		}
 	})
 	for _, r := range due {
-		for r.from < r.end && err == nil && !svc.engine.Stopping() {
+		for r.from < r.end && err == nil && !svc.engine.Tasks.Stopping() {
 			r.from, err = svc.expireSome(id, r)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 // Restore counts the backlogs, once after recovery.
 func (svc *Capacity) Restore() {
 	for _, q := range svc.state.Queues {
-		for svc.QueueChanged(q); svc.engine.IsSweeping(svc.backlogs[q]); {
-			svc.engine.ContinueSweep(svc.backlogs[q])
+		for svc.QueueChanged(q); svc.engine.Sweeps.Has(svc.backlogs[q]); {
+			svc.engine.Sweeps.Continue(svc.backlogs[q])
 		}
 	}
 	svc.markUnread()
@@ -20,8 +20,8 @@ func (svc *Capacity) Restore() {
 func (svc *Capacity) QueueChanging(q *state.Queue) {
 	svc.countChanged()
 	if b := svc.backlogs[q]; b != nil {
-		b.stale = b.stale || svc.engine.IsSweeping(b)
-		svc.engine.StopSweep(b)
+		b.stale = b.stale || svc.engine.Sweeps.Has(b)
+		svc.engine.Sweeps.Stop(b)
 		delete(svc.backlogs, q)
 		svc.detached = b
 	}
@@ -73,7 +73,7 @@ func (svc *Capacity) update(b *backlog) {
 	svc.countChanged()
 	if b.stale {
 		b.stale = false
-		svc.engine.StartSweep(b, b.queue.Walk(), svc.count)
+		svc.engine.Sweeps.Start(b, b.queue.Walk(), svc.count)
 	}
 }
 

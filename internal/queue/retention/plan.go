@@ -13,7 +13,7 @@ import (
 // retainStep examines some partitions, and logs their changes.
 func (svc *Service) retainStep(step []queend.PartitionID) error {
 	err := svc.tryStep(step, true)
-	for err == nil && svc.unfinished && !svc.engine.Stopping() {
+	for err == nil && svc.unfinished && !svc.engine.Tasks.Stopping() {
 		err = svc.tryStep(step, true)
 	}
 	if half := len(step) / 2; err != nil && half > 0 { // an unreadable partition must not hold up the others
@@ -35,7 +35,7 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 		r := removal{lookup: lookup, exactLosses: exactLosses, rec: svc.engine.Begin()}
 		r.local = r.rec
 		if svc.engine.Replica != nil {
-			r.local = svc.engine.BeginLocal()
+			r.local = svc.engine.Local.Begin()
 		}
 		if svc.engine.Plans() {
 			now = cmp.Or(now, r.rec.Timestamp)
@@ -84,7 +84,7 @@ func (svc *Service) commit(rec, local *state.Record) {
 	if svc.engine.Plans() {
 		svc.engine.CommitWithTime(rec)
 	}
-	svc.engine.CommitLocal(local)
+	svc.engine.Local.Commit(local)
 }
 
 // planRetention adds the events that remove a partition's expired messages and ids. It returns false, and adds none, if

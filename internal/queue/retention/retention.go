@@ -73,7 +73,7 @@ func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = tr
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
 func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.watchDeadLetters(q)
-	svc.engine.StartSweep(q, q.Walk(), svc.review)
+	svc.engine.Sweeps.Start(q, q.Walk(), svc.review)
 }
 
 // review is Watch for a partition that may have ceased to be held back without being listed.
@@ -196,10 +196,10 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
-	svc.engine.Tick(engine.TaskRetention)
+	svc.engine.Wheel.Tick(engine.TaskRetention)
 	held, began := false, int64(0)
 	svc.engine.LockedFor(engine.TaskRetention, func() { held, began = svc.state.Held(), svc.engine.Now() })
-	defer svc.engine.LockedFor(engine.TaskRetention, func() { svc.store.NoteRetention(began) })
+	defer svc.engine.LockedFor(engine.TaskRetention, func() { svc.store.Merger.NoteRetention(began) })
 	if held {
 		return
 	}
@@ -243,11 +243,11 @@ func (svc *Service) Run() {
 	pages := svc.takeDuePages()
 	retain(slices.Compact(due))
 	for some := range slices.Chunk(pages, pageStep) {
-		if !svc.engine.Stopping() {
+		if !svc.engine.Tasks.Stopping() {
 			retain(svc.dueIn(some))
 		}
 	}
-	svc.engine.Report(engine.TaskRetention, failed)
+	svc.engine.Tasks.Report(engine.TaskRetention, failed)
 }
 
 // watchAll sets the timers of all partitions in the first round, so that the start need not wait for that.
@@ -266,7 +266,7 @@ func (svc *Service) watchAll() {
 				continue
 			}
 			svc.engine.Unlocked(func() { pacer.Rest(0) })
-			if svc.engine.Stopping() {
+			if svc.engine.Tasks.Stopping() {
 				return
 			}
 		}
@@ -276,7 +276,7 @@ func (svc *Service) watchAll() {
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
 	pacer := svc.store.NewPacer(engine.TaskRetention, store.Share, nil)
-	for walk, more := q.Walk(), true; more && !svc.engine.Stopping(); {
+	for walk, more := q.Walk(), true; more && !svc.engine.Tasks.Stopping(); {
 		svc.engine.LockedFor(engine.TaskRetention, func() {
 			for p := range svc.state.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
 				if p.RetentionBlocked {

@@ -29,7 +29,7 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 	st := store.New(e, dir)
 	svc = New(e, st, NewLossCounter(e))
 	assert.NilError(t, st.Recover(func() error { return nil }))
-	e.StartWheel()
+	e.Wheel.Start()
 	t.Cleanup(func() {
 		assert.Check(t, e.CloseLog())
 		st.Close()
