@@ -28,6 +28,9 @@ func open(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	if err := b.Store.Recover(b.checkSettings); err != nil {
 		return nil, b.abandon(err)
 	}
+	if err := b.Store.RaiseFormat(); err != nil {
+		return nil, b.abandon(err)
+	}
 	if replica == nil {
 		b.Store.StartClock()
 	}

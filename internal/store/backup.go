@@ -155,7 +155,7 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	if err := s.engine.AwaitSynced(lsn); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.engine.Local.Sync(), s.raiseFormat(), ctx.Err()); err != nil {
+	if err := cmp.Or(s.engine.Local.Sync(), s.RaiseFormat(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.log); err != nil {

@@ -237,7 +237,7 @@ func (cp *Checkpointer) cut() (lsn queend.LSN, globals []byte) {
 func (cp *Checkpointer) writeCheckpoint(
 	header datadir.CheckpointHeader, globals []byte,
 ) (_ datadir.CheckpointInfo, err error) {
-	if err := cp.store.raiseFormat(); err != nil {
+	if err := cp.store.RaiseFormat(); err != nil {
 		return datadir.CheckpointInfo{}, err
 	}
 	suffix := ".delta"

@@ -42,6 +42,7 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 	if err == nil {
 		e.Replica = &engine.Replica{Log: new(engine.StandingLog)}
 		e.Replica.Log.Applied(lsn)
+		e.Replica.Upgraded.Store(true)
 		e.Replica.IDWindowSeconds.Store(math.MaxInt32) // merges forget no id, because the broker's setting is unknown
 		err = s.createJournal()
 	}

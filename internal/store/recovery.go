@@ -62,7 +62,7 @@ func (s *Store) Recover(check func() error) error {
 	if len(found.Chains) > 1 {
 		s.Checkpointer.covered = found.Chains[0].LSN()
 	}
-	return cmp.Or(s.raiseFormat(), s.quarantineOrphans(found), os.RemoveAll(s.dir.Cache()))
+	return cmp.Or(s.quarantineOrphans(found), os.RemoveAll(s.dir.Cache()))
 }
 
 // deriveAndCheck does all that a start needs of each partition in one walk, including Recovery.CheckConsistent.
@@ -148,9 +148,9 @@ func (s *Store) openChecked(c log.Config, check func() error, open func(log.Conf
 	return nil
 }
 
-// raiseFormat brings the FORMAT file up to what this broker writes. A member must repeat that before a checkpoint or a
+// RaiseFormat brings the FORMAT file up to what this broker writes. A member must repeat that before a checkpoint or a
 // backup, because its cluster may have been upgraded. The Raft log needs no such step, as each entry names its version.
-func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(s.engine.Format()) }
+func (s *Store) RaiseFormat() error { return s.dir.RaiseFormat(s.engine.Format()) }
 
 // LoadChain loads the newest checkpoint chain. It returns the LSN after which the log must be
 // replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are
