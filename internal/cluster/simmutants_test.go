@@ -61,23 +61,26 @@ var simMutants = []simMutant{
 	}},
 	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "\t\tt.stream.retire()\n", ""}}},
 	{"CL7 a follower expires messages", []simEdit{
-		{"../queue/retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
-		{"../queue/retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
-		{"../queue/retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
+		{"../queue/retention/plan.go", "if !svc.engine.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
+		{
+			"../queue/retention/plan.go", "if svc.engine.Plans() {\n\t\tsvc.engine.CommitWithTime",
+			"if true {\n\t\tsvc.engine.CommitWithTime",
+		},
+		{"../queue/retention/plan.go", "if svc.engine.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
 	}},
 	{"CL9 write a local record before the one that it follows", []simEdit{
 		{simJournalFile, "j.replicated.Wait(context.Background(), tag)", "j.replicated.Wait(context.Background(), tag&0)"},
 		{simJournalFile, "tagOf(j.held[0]) <= durable", "durable >= 0"},
 	}},
-	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
+	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../store/checkpoint.go", "return last, cp.engine.Local.Sync()", "return last, nil"}}},
 	{"CL10 drop the log of the older checkpoint chain", []simEdit{
-		{"../store/checkpoint.go", "c.covered = older.LSN", "c.covered = c.chains[1].Newest().LSN"},
+		{"../store/checkpoint.go", "cp.covered = older.LSN", "cp.covered = cp.chains[1].Newest().LSN"},
 	}},
 	{"CL10 delete a segment file before the journal is durable", []simEdit{
-		{"../store/merge.go", "s.SyncLocal(), ", ""},
-		{"../engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
+		{"../store/merge.go", "mg.engine.Local.Sync(), ", ""},
+		{"../engine/local.go", "return l.engine.Replica.Journal.Durable()", "return l.engine.Replica.Journal.Last()"},
 	}},
-	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
+	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.engine.AwaitSynced(lsn); err", "s.engine.AwaitSynced(0); err"}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
 	{"CL13 tell Raft of a snapshot before it is a replica", []simEdit{
 		{"snapshot.go", "\tif err := raftlog.Create(datadir.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
@@ -118,13 +121,13 @@ var simMutants = []simMutant{
 	{"CL30 repeat the entries at each read", []simEdit{{"guards.go", "g.since(p.sentAt) < probePause", "false"}}},
 	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !f.disk.released", ""}}},
 	{"FL25 a new leader keeps the buckets that it had as a follower", []simEdit{{simReplicaFile, "r.delivery.EmptyBuckets()", ""}}},
-	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
+	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../state/snapshot.go", "p.Queue.optionEnds[p.ID]; found {", "p.Queue.optionEnds[p.ID]; found && false {"}}},
 	{"OS7 write a log object with Put", []simEdit{{"../backup/timeline/log.go", "t.Store.Create(", "t.Store.Put("}}},
 	{"OS8 ship records before they are committed", []simEdit{
-		{simShipFiles + "log.go", "svc.Log.Wait(ctx, to.last)", "ctx.Err()"},
-		{simShipFiles + "log.go", "svc.AwaitSynced(to.last)", "nil"},
+		{simShipFiles + "log.go", "svc.engine.Log.Wait(ctx, to.last)", "ctx.Err()"},
+		{simShipFiles + "log.go", "svc.engine.AwaitSynced(to.last)", "nil"},
 	}},
-	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipFiles + "position.go", "svc.AwaitAll(ctx); err", "ctx.Err(); err"}}},
+	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipFiles + "position.go", "svc.engine.AwaitAll(ctx); err", "ctx.Err(); err"}}},
 	{"OS10 write without looking after a long absence", []simEdit{{simShipFiles + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
@@ -134,7 +137,7 @@ var simMutants = []simMutant{
 	{"OS16 a base reuses any part that is listed", []simEdit{{simShipFiles + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
 	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipFiles + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
 	{"OS16 delete without the window", []simEdit{{simShipFiles + "prune.go",
-		"svc.Config.Objects.BackupDays*state.Day + restoreTime", "0*state.Day"}}},
+		"svc.engine.Config.Objects.BackupDays*state.Day + restoreTime", "0*state.Day"}}},
 	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
 	{"OS20 commit the runs before the upload", []simEdit{
 		{simOffloadFiles + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
@@ -154,7 +157,7 @@ var simMutants = []simMutant{
 	{"OS26 a pop that cannot read is empty", []simEdit{{"../queue/consume/pop.go", "p.failed = p.damageError(); p.failed", "p.failed"}}},
 	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
 	{"OS29 retire before the log is shipped", []simEdit{{simOffloadFiles + "cleanup.go",
-		"_, unpublished := svc.shipper.Publish(engine.WithJob(svc.Background, engine.JobOffload), true)",
+		"_, unpublished := svc.shipper.Publish(engine.WithTask(svc.engine.Tasks.Context, engine.TaskOffload), true)",
 		"var unpublished error; _ = engine.Request"}}},
 	{"OS29 delete without delay", []simEdit{{simOffloadFiles + "cleanup.go", " || o.RetiredAt >= horizon", ""}}},
 	{"OS29 delete while the oldest base is older", []simEdit{{simShipFiles + "prune.go", "p.horizon = oldest.Began", "p.horizon = oldest.Began + 2*state.Day"}}},
@@ -232,13 +235,13 @@ func simEndLater(condition string) []simEdit {
 	return []simEdit{
 		{file, "import (", `import ("context"`},
 		{file, "\t\tsvc.end(rec, f)\n", "if !(" + condition + ") { svc.end(rec, f) }\n"},
-		{file, "return cmp.Or(err, refused)", `svc.Log.Wait(context.Background(), svc.Log.Last())
-			svc.Locked(func() {
-				rec := svc.Begin()
+		{file, "return cmp.Or(err, refused)", `svc.engine.Log.Wait(context.Background(), svc.engine.Log.Last())
+			svc.engine.Locked(func() {
+				rec := svc.engine.Begin()
 				for i := range step {
 					if f := &step[i]; ` + condition + ` && svc.unchanged(f.stored) && !svc.heldBack() { svc.end(rec, f) }
 				}
-				svc.Commit(rec)
+				svc.engine.Commit(rec)
 			})
 			return cmp.Or(err, refused)`},
 	}

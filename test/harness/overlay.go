@@ -99,13 +99,13 @@ func EagerOffloading() []Edit {
 		{File: jobs, Old: "\tb.Store.StartDigests()\n", New: `b.Store.StartDigests()
 			b.Offloader.Eager = os.Getenv("` + EagerVariable + `") != ""
 			b.Engine.Locked(func() { b.Engine.State.PackEagerly = os.Getenv("` + PackVariable + `") != "" })
-			b.Engine.Start(engine.Task{Job: engine.JobOffload, Every: 50 * time.Millisecond, Run: b.OffloadAll})
+			b.Engine.Tasks.Start(engine.Task{Kind: engine.TaskOffload, Every: 50 * time.Millisecond, Run: b.OffloadAll})
 		`},
 		{File: jobs, Old: "// Maintain does", New: `func (b *Broker) OffloadAll() error {
 			if !b.Offloader.Eager && !b.Engine.State.PackEagerly {
 				return nil
 			}
-			_, err := b.Store.Flush()
+			_, err := b.Store.Flusher.Flush()
 			if !b.Offloader.Eager {
 				return err
 			}
@@ -117,7 +117,7 @@ func EagerOffloading() []Edit {
 		first("data/push.go", "r", "s.results, err = r.Broker.Producer.Push("),
 		first("data/push.go", "r", "receipts, err := r.Broker.Producer.PushMany("),
 		first("data/counts.go", "r", "receipts, err := r.Broker.Producer.PushMany("),
-		{File: handlers + "sqs/send.go", Old: "\tif c.Turn != nil {\n\t\tstore = c.Turn.Send\n\t}",
-			New: "if c.Turn != nil { store = c.Turn.Send } else { defer c.Broker.OffloadAll() }"},
+		{File: handlers + "sqs/send.go", Old: "\tif c.Batch != nil {\n\t\tstore = c.Batch.Send\n\t}",
+			New: "if c.Batch != nil { store = c.Batch.Send } else { defer c.Broker.OffloadAll() }"},
 	}
 }
