@@ -157,6 +157,6 @@ linters:
 
 issues:
   # make lint clears this setting for the linters that apply to all code.
-  new-from-rev: c040f658
+  new-from-rev: d1c1ba3b
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -32,7 +32,7 @@ GUARD ?= a05677c
 GUARD_AGED ?= 730e7191
 
 # make lint-style checks the lines that have changed since this commit.
-STYLE_SINCE = c040f658
+STYLE_SINCE = d1c1ba3b
 
 # The Go modules that contain code.
 MODULES = . bench test/linters
