@@ -61,9 +61,7 @@ func TestABucketOnSeaweedFS(t *testing.T) {
 		}))
 		defer damaging.Close()
 		s := open(t, seaweed.Bucket, "QUEEN_OBJECT_ENDPOINT="+damaging.URL)
-		for range 2 { // the first upload that succeeds may change the kind of checksum
-			assert.ErrorContains(t, s.Put(t.Context(), "key", []byte("fragile")), "damaged on its way")
-			assert.NilError(t, s.Put(t.Context(), "key", []byte("robust")))
-		}
+		assert.ErrorContains(t, s.Put(t.Context(), "key", []byte("fragile")), "damaged on its way")
+		assert.NilError(t, s.Put(t.Context(), "key", []byte("robust")))
 	})
 }

@@ -97,7 +97,7 @@ func (s *store) explain(err error, keys Keys) error {
 		kind, text = objstore.ErrDenied, fmt.Sprintf("check the KMS key (%s: %s)", response.Code, response.Message)
 	case fromS3 && response.Code == "InvalidObjectState":
 		kind, text = objstore.ErrArchived, "restore it, and remove the rule that archives objects (InvalidObjectState)"
-	case fromS3 && isUnsupported(err):
+	case fromS3 && isUnsupported(response.Code):
 		kind, text = objstore.ErrUnsupported, fmt.Sprintf("%s: %s", response.Code, response.Message)
 	case fromS3:
 		text = fmt.Sprintf("%s (%s: %s)", cmp.Or(causes[response.Code], "the server has refused the request"),
@@ -127,6 +127,11 @@ func (s *store) explain(err error, keys Keys) error {
 		return fmt.Errorf("%w: %w", kind, err)
 	}
 	return err
+}
+
+// isUnsupported reports whether an error code is one that servers give for a header that they do not support.
+func isUnsupported(code string) bool {
+	return code == "NotImplemented" || code == "InvalidArgument" || code == "InvalidRequest"
 }
 
 func (s *store) inWrongRegion(response minio.ErrorResponse) bool {

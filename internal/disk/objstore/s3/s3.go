@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -49,7 +48,6 @@ type store struct {
 	Config
 	transport *http.Transport
 	copies    *http.Transport // has no answerTimeout, because some servers are silent until a copy is complete
-	checksums atomic.Int32    // those that uploads carry
 	writes    writePace
 	online    onlineKeys
 }

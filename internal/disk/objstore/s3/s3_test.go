@@ -173,36 +173,7 @@ func TestEveryCallEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestUploadsCarryTheCheapestChecksumThatTheServerVerifies(t *testing.T) {
-	const crc, md5 = "4waSgw==", "JfnnlDI7RTiF9RgfG2JNCw==" // of 123456789
-	f := func(withCRC http.HandlerFunc, want ...string) {
-		t.Helper()
-		sent := make(chan string, 10)
-		s := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
-			sum := r.Header.Get("X-Amz-Checksum-Crc32c")
-			sent <- sum + r.Header.Get("Content-Md5")
-			if sum != "" {
-				withCRC(w, r)
-			} else {
-				object(200, "")(w, r)
-			}
-		}))
-		for range 2 {
-			assert.NilError(t, s.Put(t.Context(), "key", []byte("123456789")))
-		}
-		assert.Equal(t, len(sent), len(want))
-		for _, checksums := range want {
-			assert.Equal(t, <-sent, checksums)
-		}
-	}
-	f(object(200, "", "X-Amz-Checksum-Crc32c", crc), crc+md5, crc)
-	f(object(200, ""), crc+md5, md5)
-	f(refuse(501, "NotImplemented", ""), crc+md5, md5, md5)
-	// A bucket that gets a retention period of Object Lock may begin to insist on MD5.
-	f(inTurn(object(200, "", "X-Amz-Checksum-Crc32c", crc), refuse(400, "InvalidRequest", "")), crc+md5, crc, md5)
-}
-
-func TestAnUploadHasItsConditionEncryptionAndRegion(t *testing.T) {
+func TestAnUploadHasItsConditionDigestEncryptionAndRegion(t *testing.T) {
 	requests := make(chan *http.Request, 1)
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		requests <- r
@@ -215,10 +186,11 @@ func TestAnUploadHasItsConditionEncryptionAndRegion(t *testing.T) {
 	for name, want := range map[string]string{
 		"If-None-Match": "*", "X-Amz-Server-Side-Encryption": "aws:kms", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": "alias/backup",
 		"X-Amz-Security-Token": madeUp.Token, "X-Amz-Content-Sha256": "UNSIGNED-PAYLOAD", "Content-Length": "4",
+		"Content-Md5": "jXd/OF09/siBXSD3SWAm3A==",
 	} {
 		assert.Equal(t, r.Header.Get(name), want)
 	}
-	for _, signed := range []string{"/eu-west-1/s3/", "x-amz-checksum-crc32c", "content-md5"} {
+	for _, signed := range []string{"/eu-west-1/s3/", "content-md5"} {
 		assert.Assert(t, strings.Contains(r.Header.Get("Authorization"), signed), signed)
 	}
 }

@@ -14,14 +14,6 @@ import (
 	"queend/internal/disk/objstore"
 )
 
-// The checksums of an upload. CRC-32C costs almost no CPU time, but some servers ignore or refuse it, whereas all
-// verify MD5. Uploads therefore carry both until a response has shown which kind the server is.
-const (
-	bothChecksums int32 = iota
-	onlyCRC
-	onlyMD5
-)
-
 func (s *store) Put(ctx context.Context, key string, data []byte) error {
 	return s.upload(ctx, key, data, minio.PutObjectOptions{})
 }
@@ -77,48 +69,20 @@ func (s *store) upload(ctx context.Context, key string, data []byte, options min
 	if options.ServerSideEncryption, err = s.encryption(); err != nil {
 		return err
 	}
-	options.DisableContentSha256 = true // the signature covers the checksum instead of the data
+	// The signature covers a digest instead of the data. It is MD5, because that is the one that all servers verify.
+	options.DisableContentSha256 = true
+	sum := md5.Sum(data)
+	digest := base64.StdEncoding.EncodeToString(sum[:])
+	size := int64(len(data))
 	defer s.writes.begin(ctx, key)()
-	return s.call(ctx, key, int64(len(data)), func(ctx context.Context, client minio.Core) error {
-		checksums := s.checksums.Load()
-		err := s.send(ctx, client, key, data, options, checksums)
-		if checksums != onlyMD5 && isUnsupported(err) {
-			err = s.send(ctx, client, key, data, options, onlyMD5)
+	return s.call(ctx, key, size, func(ctx context.Context, client minio.Core) error {
+		info, err := client.PutObject(ctx, s.Bucket, s.Prefix+key, bytes.NewReader(data), size, digest, "", options)
+		switch {
+		case minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed:
+			return objstore.ErrExists
+		case err == nil && info.ETag == "":
+			return errNotS3
 		}
 		return err
 	})
-}
-
-// send makes one attempt at an upload, and learns from its response which checksum to send in future.
-func (s *store) send(ctx context.Context, client minio.Core, key string, data []byte, options minio.PutObjectOptions,
-	checksums int32) error {
-	var crc, digest string
-	if checksums != onlyMD5 {
-		crc = minio.ChecksumCRC32C.ChecksumBytes(data).Encoded()
-		options.UserMetadata = map[string]string{minio.ChecksumCRC32C.Key(): crc}
-	}
-	if checksums != onlyCRC {
-		sum := md5.Sum(data)
-		digest = base64.StdEncoding.EncodeToString(sum[:])
-	}
-	info, err := client.PutObject(ctx, s.Bucket, s.Prefix+key, bytes.NewReader(data), int64(len(data)), digest, "", options)
-	switch {
-	case minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed:
-		return objstore.ErrExists
-	case err != nil:
-		return err
-	case info.ETag == "":
-		return errNotS3
-	case crc != "" && info.ChecksumCRC32C == crc:
-		s.checksums.Store(onlyCRC)
-	default:
-		s.checksums.Store(onlyMD5)
-	}
-	return nil
-}
-
-// isUnsupported reports whether an error is one that servers give for a header that they do not support.
-func isUnsupported(err error) bool {
-	code := minio.ToErrorResponse(err).Code
-	return code == "NotImplemented" || code == "InvalidArgument" || code == "InvalidRequest"
 }
