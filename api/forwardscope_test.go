@@ -1,10 +1,6 @@
 package api
 
 import (
-	"bufio"
-	"errors"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -64,20 +60,6 @@ func TestATokenCountsOnlyIfAMemberMayHaveVerifiedIt(t *testing.T) {
 	}
 	_, follower := pair(t, unchanged, unchanged)
 	follower.begin(request11("POST", "/api/v1/push", pushToOther, limitedTo(t, "mine.*"))).expect(201)
-}
-
-func TestTheClaimThatAnOlderFollowerPassesOnHolds(t *testing.T) {
-	leader := newMember(t)
-	leader.lead()
-	for pattern, want := range map[string]int{"other.q": 201, "mine.*": 403} {
-		c, err := net.Dial("tcp", leader.peers.Addr().String())
-		assert.NilError(t, err)
-		reply(t, c, request11("POST", "/api/v1/push", pushToOther, limitedTo(t, pattern), "X-Queen-Time-Left: 30000"))
-		got, err := http.ReadResponse(bufio.NewReader(c), nil)
-		assert.NilError(t, err)
-		assert.Equal(t, got.StatusCode, want)
-		assert.NilError(t, errors.Join(got.Body.Close(), c.Close()))
-	}
 }
 
 func TestARequestWithATenantNeedsMembersThatAgreeOnTenancy(t *testing.T) {

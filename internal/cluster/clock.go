@@ -46,7 +46,7 @@ func (w *wallClock) leadOf(id uint64) (least, most int64) {
 		return wall - after, wall - before
 	case !w.peers.heardFrom(p):
 		return -unknownLead, unknownLead
-	case p.Echo == 0 || p.Echo > p.reportedAt: // from an older version, or for an earlier process
+	case p.Echo == 0 || p.Echo > p.reportedAt: // it has heard nothing yet, or only an earlier process
 		return p.Wall - p.reportedAt, unknownLead
 	default:
 		return p.Wall - p.reportedAt, p.Wall - p.Echo

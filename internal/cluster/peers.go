@@ -137,8 +137,6 @@ func (ps *peers) problemOf(id uint64, r *report) string {
 	switch {
 	case r.Trouble != "":
 		return r.Trouble
-	case r.DiskFull: // an older program reports nothing else
-		return whyFull
 	case !ps.isBehind(id, r):
 		return ""
 	case ps.of(id).applying.isNew(ps.now()):

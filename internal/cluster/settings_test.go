@@ -11,7 +11,7 @@ import (
 func TestEveryMemberNamesTheSettingsThatDiffer(t *testing.T) {
 	c := startCluster(t, func(c testCluster) {
 		c[0].config.Settings = Settings{"SAME": 1, "ONLY_HERE": 2}
-		c[1].config.Settings = Settings{"SAME": 1} // and the third reports none, like an older program
+		c[1].config.Settings = Settings{"SAME": 1} // and the third reports none
 	})
 	a, b := c[0].Status().Self, c[1].Status().Self
 	want := []Difference{{"ONLY_HERE", [][]uint64{{min(a, b)}, {max(a, b)}}}}

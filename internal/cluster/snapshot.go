@@ -48,7 +48,6 @@ type snapshotData struct {
 	LSN     queend.LSN      `json:"lsn"`
 	Members json.RawMessage `json:"members"`
 
-	// An older program sends none of these.
 	Need     int64  `json:"need,omitempty"` // the disk space that it takes to receive and convert the files
 	Base     uint64 `json:"base,omitempty"` // the last entry that the sender has dropped from its log
 	BaseTerm uint64 `json:"baseTerm,omitempty"`
@@ -94,8 +93,6 @@ func (c *core) receiveSnapshot(address string, m *raftpb.Message) (*snapshotRece
 		case c.receiver.receiving || c.receiver.installing || c.receiver.deleting || c.running[jobCleanup]:
 		case c.disk.released && c.holds(meta.GetIndex(), meta.GetTerm()): // Raft would only acknowledge it
 			err = errors.New("the member has released its files, and needs a later snapshot")
-		case c.receiver.shortage != nil && r.data.Need == 0 && c.since(c.receiver.shortage.at) < noRoomRetry: // that sender does not wait
-			err = c.receiver.shortage
 		default:
 			c.receiver.receiving, c.receiver.leftover, c.receiver.worthless, c.receiver.movedAt, err = true, true, false, c.now(), nil
 		}

@@ -19,7 +19,6 @@ type demand struct {
 	need    int64
 	old     int64 // what releasing the current files would free
 	space   engine.DiskSpace
-	at      int64 // when it was refused
 }
 
 func (d *demand) Error() string {
@@ -91,12 +90,11 @@ func (r *snapshotReceipt) reserve() (err error) {
 	return err
 }
 
-// expect checks that further bytes fit. An older sender announces no size, and other programs may fill
-// the disk meanwhile.
+// expect checks that further bytes fit. Other programs may fill the disk during the transfer.
 func (r *snapshotReceipt) expect(bytes int64) (err error) {
 	c := r.core
 	d := &demand{receipt: r, need: bytes, space: c.room.measure()}
-	if bytes <= d.space.Room || r.data.Need > 0 && bytes <= lastRoom(d.space) {
+	if bytes <= d.space.Room || bytes <= lastRoom(d.space) {
 		return nil
 	}
 	c.do(func() {
@@ -111,7 +109,6 @@ func (r *snapshotReceipt) expect(bytes int64) (err error) {
 }
 
 func (rc *receiver) refuseForSpace(d *demand) error {
-	d.at = rc.now()
 	rc.shortage, rc.worthless = d, true
 	return d
 }

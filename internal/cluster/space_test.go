@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -73,15 +72,15 @@ func TestCL31MemberWithoutRoomSaysSoAndMendsByItself(t *testing.T) {
 	assert.Assert(t, disk.peak.Load() < 85)
 }
 
-func TestCL31SnapshotWithoutASizeStopsBeforeTheDiskIsFull(t *testing.T) {
+func TestCL31SnapshotThatOutgrowsItsRoomStopsBeforeTheDiskIsFull(t *testing.T) {
 	t.Parallel()
 	m := newTestMember(t)
 	disk := m.useDisk(1 << 20)
 	m.found()
-	receive := func() (*snapshotReceipt, error) { // from an older program
+	receive := func() (*snapshotReceipt, error) {
 		return m.core.receiveSnapshot("127.0.0.1:1", &raftpb.Message{
 			Type: raftpb.MsgSnap.Enum(), To: new(m.core.self), Snapshot: &raftpb.Snapshot{
-				Data:     mustMarshal(map[string]any{"lsn": 9, "members": json.RawMessage(membership{Version: 1}.encode())}),
+				Data:     mustMarshal(snapshotData{LSN: 9, Members: membership{Version: 1}.encode(), Need: 1000}),
 				Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(9)), Term: new(uint64(9))},
 			},
 		})

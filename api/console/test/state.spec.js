@@ -120,11 +120,3 @@ test('a feature that is off has a notice, and its refusal is not taken for an ou
   expect(Object.values(await broker.get('system/kv-timers'))).toEqual([true, true, true]);
   expect(await broker.get('system/ephemeral')).toEqual({ ephemeralEnabled: true });
 });
-
-test('a leader without ephemeral queues still has its other switches shown', async ({ ui, page }) => {
-  ui.expectFailures(404);
-  await page.route('**/system/ephemeral', (route) => route.fulfill({ status: 404, json: { error: 'not found' } }));
-  await ui.open('system');
-  await expect(ui.button('Turn the key-value store off')).toBeVisible();
-  await expect(ui.main).not.toContainText('Turn ephemeral queues');
-});

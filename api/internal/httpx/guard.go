@@ -178,16 +178,11 @@ func (r *Request) tokenCheck() transport.TokenCheck {
 	return transport.TokenUnread
 }
 
-// adoptToken applies the claims of a token that only the forwarding member has verified. An older member
-// does not say whether it has, so the queues claim applies then, which can only restrict the request.
+// adoptToken applies the claims of a token that only the forwarding member has verified.
 func (r *Request) adoptToken() {
-	if !r.Forwarded || r.origin.Token == transport.TokenUnread {
-		return
-	}
-	claimed := auth.Unverified(r.authorization())
-	r.Caller.Queues = claimed.Queues
-	if r.origin.Token == transport.TokenVerified {
-		r.Producer = claimed.Subject
+	if r.Forwarded && r.origin.Token == transport.TokenVerified {
+		claimed := auth.Unverified(r.authorization())
+		r.Caller.Queues, r.Producer = claimed.Queues, claimed.Subject
 	}
 }
 

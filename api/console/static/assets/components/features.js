@@ -1,7 +1,7 @@
 // The state of the features that an operator can turn off. Only an admin of the whole broker may read it.
 
 import { FEATURES, switchFeature } from '../actions/maintenance.js';
-import { APIError, get } from '../lib/api.js';
+import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -11,16 +11,10 @@ import { banner, button } from './page.js';
 export const featureSource = (page) => new Source(page, async (signal) => {
   const [keyed, ephemeral] = await Promise.all([
     get('/api/v1/system/kv-timers', {}, signal),
-    get('/api/v1/system/ephemeral', {}, signal).catch((/** @type {unknown} */ error) => {
-      if (!(error instanceof APIError && error.status === 404)) throw error;
-      return { ephemeralEnabled: undefined }; // the leader is older than this member
-    }),
+    get('/api/v1/system/ephemeral', {}, signal),
   ]);
   const switches = { ...keyed, ...ephemeral };
-  return FEATURES.flatMap((feature) => {
-    const on = switches[`${feature.id}Enabled`];
-    return on === undefined ? [] : [{ feature, on }];
-  });
+  return FEATURES.map((feature) => ({ feature, on: switches[`${feature.id}Enabled`] }));
 }, 5);
 
 /**
