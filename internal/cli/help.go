@@ -14,8 +14,6 @@ import (
 	"queend/internal/server"
 )
 
-// The help templates list each flag as "  -name", because the completion scripts of
-// earlier releases, which may still be installed, search the help for that.
 const (
 	commandList = `{{with .VisibleCommands}}
 Commands:

@@ -1,10 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"testing"
 
@@ -40,25 +36,4 @@ func TestOneCommandMakesAQueueForJobs(t *testing.T) {
 	assert.Equal(t, out, `created queue "q": delivery parallel, maxDeliveries 5, redeliveryDelayMaxMs 300000, `+
 		"redeliveryDelayMs 1000, redeliveryJitterPercent 25, retryLimit 4, retryScope message\n")
 	s.contains(s.do("queue configure plain -create"), `created queue "plain"`+"\n")
-}
-
-func TestConfigureChangesNothingOnABrokerThatLacksAnOption(t *testing.T) {
-	t.Parallel()
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reply := `{"options":{},"warnings":["maxRunSeconds is ignored: there is no such option"]}`
-		if r.Method == http.MethodPost {
-			var body struct {
-				DryRun  bool
-				Options map[string]any
-			}
-			assert.Check(t, json.NewDecoder(r.Body).Decode(&body))
-			assert.Check(t, body.DryRun || body.Options["maxRunSeconds"] == nil, "the other options were applied")
-		}
-		_, err := io.WriteString(w, reply)
-		assert.Check(t, err)
-	}))
-	defer older.Close()
-	s := &testBroker{T: t, url: older.URL}
-	s.refused(exit.Failure, "queue configure q -create maxRunSeconds=4", "has no option maxRunSeconds")
-	s.do("queue configure q -create -reset maxRunSeconds")
 }

@@ -105,6 +105,19 @@ func TestAMissingRouteIsNotTakenForAMissingGroup(t *testing.T) {
 	s.refused(exit.Failure, "queue purge missing -yes", "no_such_route")
 }
 
+func TestACommandFailsIfItCannotReadTheBacklog(t *testing.T) {
+	s := newTestBroker(t)
+	s.do("push unread 1")
+	s.do("push q 1")
+	s.do("pop q -group g -mode all")
+	failing := s.throughOr(http.StatusInternalServerError, func(r *http.Request) bool {
+		return r.URL.Path != "/api/v1/backlog"
+	})
+	for _, line := range []string{"queue show unread -json", "why unread", "groups"} {
+		failing.refused(exit.Failure, line, "500")
+	}
+}
+
 func TestACommaInAQueuePatternGetsAWarning(t *testing.T) {
 	code, _, said := start(t, []string{"JWT_SECRET=sesame"}, "token", "create", "-role", "admin", "-queue", "a,b")
 	if code != exit.OK || !strings.Contains(said, "repeat -queue") {

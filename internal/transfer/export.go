@@ -469,7 +469,7 @@ func fetch(r *remote.Remote, from client.Position) (client.Fetched, error) {
 func (e *exporter) deadLetters(queue string) error {
 	var all []client.DeadLetter
 	query := url.Values{"queue": {queue}, "limit": {strconv.Itoa(remote.DeadLetterPageSize)}}
-	if !e.lacksCompletions { // older servers lack both
+	if !e.lacksCompletions { // Queen's server lacks both
 		query.Set("originalIds", "true")
 	}
 	for {

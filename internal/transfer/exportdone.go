@@ -12,7 +12,7 @@ import (
 
 // An import must know who has completed a message when it stores it, or a worker would get it again. So the line of a
 // queue announces its groups, and the line of a message names those that are done with it. The lines of the groups
-// still come last, for older versions.
+// come last, with their cursors, which are all that an export of Queen's server has.
 
 // groupRange is the messages First to Last of a partition, for one group.
 type groupRange struct {
@@ -123,7 +123,7 @@ func (e *exporter) announce(queue *exportLine) error {
 func groupLine(g *client.Group) exportLine {
 	kind := "group"
 	if g.Where != "" {
-		kind = "filteredGroup" // an older import stops at this kind, but would ignore an unknown member
+		kind = "filteredGroup"
 	}
 	return exportLine{
 		Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,

@@ -219,7 +219,7 @@ func (m *importer) scheduleTimers(timers []dueTimer) error {
 }
 
 // scheduleRecurring keeps a start that was postponed. A timer starts at the first slot after an
-// instant. That is a minute early, because an older broker takes it as a delay, which may end late.
+// instant, so the instant is a minute before the slot that is due.
 func (m *importer) scheduleRecurring(t dueTimer) error {
 	if err := m.flush(); err != nil {
 		return err

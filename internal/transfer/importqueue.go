@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"queend/client"
-	"queend/internal/cli/remote"
 	"queend/internal/queue/header"
 )
 
@@ -129,8 +128,9 @@ func (m *importer) configure(body map[string]any) (warnings []string, err error)
 	var reply struct{ Warnings []string }
 	body["requireKey"] = true
 	err = m.Post(ctx, "/api/v1/configure", body, &reply)
-	for _, name := range remote.UnknownOptions(reply.Warnings) {
-		if !m.unknownOptions[name] {
+	for _, text := range reply.Warnings {
+		name, unknown := strings.CutSuffix(text, " is ignored: there is no such option")
+		if unknown && !m.unknownOptions[name] {
 			m.unknownOptions[name] = true
 			m.Note("the broker has no option %q, so the queues are imported without it", name)
 		}

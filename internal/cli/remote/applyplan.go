@@ -129,7 +129,7 @@ func (p *planner) options(q *plannedQueue, want *queueSetup) error {
 		return nil
 	}
 	config := client.QueueConfig{Queue: q.name, Options: want.Options, Preset: want.Preset, Merge: true, DryRun: true}
-	change, err := (&configureOptions{Remote: p.Remote}).plan(config, q.options)
+	change, err := (&configureOptions{Remote: p.Remote}).configure(config, q.options)
 	if err != nil {
 		return err
 	}

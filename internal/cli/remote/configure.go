@@ -63,7 +63,7 @@ func (o *configureOptions) run() int {
 	if o.jobs {
 		config.Preset = state.PresetJobs
 	}
-	planned, err := o.plan(config, before)
+	planned, err := o.configure(config, before)
 	if err != nil {
 		return o.Failed(err)
 	}
@@ -84,35 +84,6 @@ func (o *configureOptions) run() int {
 		o.warn(planned)
 	}
 	return o.consent.run(planned.describe("create", "change", "change nothing in")+removals, planned, apply)
-}
-
-// plan makes a dry run.
-func (o *configureOptions) plan(config client.QueueConfig, before options) (*optionChange, error) {
-	planned, err := o.configure(config, before)
-	if err != nil {
-		return nil, err
-	}
-	return planned, checkSupported(config.Options, planned.Warnings)
-}
-
-// checkSupported fails if an option is set that the broker lacks. An older broker only warns, and would apply the others.
-func checkSupported(named options, warnings []string) error {
-	for _, name := range UnknownOptions(warnings) {
-		if named[name] != nil {
-			return fmt.Errorf("the broker has no option %s, so nothing was changed; upgrade it, and in a cluster all members", name)
-		}
-	}
-	return nil
-}
-
-// UnknownOptions returns the options that the broker lacks, according to its warnings about a configure request.
-func UnknownOptions(warnings []string) (names []string) {
-	for _, text := range warnings {
-		if name, found := strings.CutSuffix(text, " is ignored: there is no such option"); found {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // current returns the options of the queue, or nil if it is to be created.

@@ -54,24 +54,27 @@ func GroupsCommand(c *command.Console, name string) *cli.Command {
 			r.Note("the broker has no %s", things)
 			r.NotePauses()
 		}
-		r.printGroups(all)
-		return exit.OK
+		return r.printGroups(all)
 	})
 }
 
-// printGroups prints the table of groups.
-func (r *Remote) printGroups(groups []client.Group) {
+// printGroups prints the table of groups, and returns the exit code.
+func (r *Remote) printGroups(groups []client.Group) int {
 	if r.JSON {
 		for _, g := range groups {
 			r.PrintJSON(groupJSON(g))
 		}
-		return
+		return exit.OK
+	}
+	known, err := r.statusesOf(groups)
+	if err != nil {
+		return r.Failed(err)
 	}
 	cols := groupColumns
 	if len(groups) == 0 {
 		cols = cols[:len(cols)-1] // only a row can mark WHERE as optional
 	}
-	t, known := r.NewTable(cols), r.statusesOf(groups)
+	t := r.NewTable(cols)
 	for _, g := range groups {
 		state := map[string]command.Style{"Lagging": command.Yellow, "Dead": command.Red}[g.State].Cell(g.State)
 		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
@@ -81,6 +84,7 @@ func (r *Remote) printGroups(groups []client.Group) {
 			statusStyles[status].Cell(status), command.Optional(command.Truncate(g.Where, 60)))
 	}
 	t.Flush()
+	return exit.OK
 }
 
 // groupJSON returns a row of that table for -json.

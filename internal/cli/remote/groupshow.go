@@ -95,8 +95,7 @@ func (r *Remote) showGroupQueues() int {
 	if err != nil {
 		return r.Failed(err)
 	}
-	r.printGroups(found)
-	return exit.OK
+	return r.printGroups(found)
 }
 
 func groupPartitionCells(p *client.GroupPartition) []any {

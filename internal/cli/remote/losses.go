@@ -8,9 +8,8 @@ import (
 	"queend/internal/cli/command"
 )
 
-// lossesOf returns what a queue has removed before it was consumed, as far as the broker tells it.
-func (r *Remote) lossesOf(queue string) []client.Loss {
-	report, _ := r.backlogs(queue) //nolint:errcheck // the first release lacks the route, and its queues must still be shown
+// lossesOf returns what a queue has removed before it was consumed.
+func lossesOf(report *client.BacklogPage, queue string) []client.Loss {
 	for _, q := range report.Queues {
 		if q.Queue == queue && q.RemovedUnconsumed != nil {
 			return q.RemovedUnconsumed
@@ -31,8 +30,8 @@ func describeLoss(l client.Loss) string {
 }
 
 // lossFindings explains the losses of a queue without groups, for which the broker has no diagnosis.
-func (r *Remote) lossFindings(queue string) (found []finding) {
-	for _, l := range r.lossesOf(queue) {
+func (r *Remote) lossFindings(report *client.BacklogPage, queue string) (found []finding) {
+	for _, l := range lossesOf(report, queue) {
 		found = append(found, finding{client.Finding{
 			Cause: "removed_unconsumed", Severity: "notice", Messages: l.Messages,
 			Summary: "The queue's " + describeLoss(l) + ".",

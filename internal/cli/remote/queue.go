@@ -61,6 +61,11 @@ func queueShowCommand(c *command.Console) *cli.Command {
 		if err != nil {
 			return r.Failed(err)
 		}
+		report, err := r.backlogs(q.Name)
+		if err != nil {
+			return r.Failed(err)
+		}
+		losses := lossesOf(&report, q.Name)
 		r.NotePauses()
 		if r.JSON {
 			rows := []any{}
@@ -70,15 +75,15 @@ func queueShowCommand(c *command.Console) *cli.Command {
 			r.PrintJSON(map[string]any{
 				"queue": q.Name, "offloadedBytes": q.OffloadedBytes, "createdAt": q.CreatedAt, "messages": q.Totals.Total, "pending": q.Totals.Pending, "processing": q.Totals.Processing,
 				"deadLetters": q.Totals.DeadLetter, "retainedBytes": q.RetainedBytes, "options": q.Options, "groups": rows,
-				"removedUnconsumed": r.lossesOf(q.Name),
+				"removedUnconsumed": losses,
 			})
 			return exit.OK
 		}
-		return r.printQueue(&q, groups)
+		return r.printQueue(&q, groups, losses)
 	})
 }
 
-func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
+func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group, losses []client.Loss) int {
 	options, err := decodeOptions(q.Options)
 	if err != nil {
 		return r.Failed(err)
@@ -94,7 +99,7 @@ func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 	t.Row("processing", q.Totals.Processing)
 	t.Row("dead letters", command.Highlight(command.Red, q.Totals.DeadLetter))
 	t.Flush()
-	for _, l := range r.lossesOf(q.Name) {
+	for _, l := range losses {
 		for line := range strings.SplitSeq(command.Paragraph(r.Width, "", describeLoss(l)), "\n") {
 			r.Printf("%s\n", r.Paint(command.Red, line))
 		}
@@ -107,11 +112,11 @@ func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 	}
 	t.Flush()
 
-	if len(groups) > 0 {
-		r.Printf("\n")
-		r.printGroups(groups)
+	if len(groups) == 0 {
+		return exit.OK
 	}
-	return exit.OK
+	r.Printf("\n")
+	return r.printGroups(groups)
 }
 
 // groupsOf returns the groups that read a queue.

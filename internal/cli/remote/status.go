@@ -54,23 +54,23 @@ func (r *Remote) backlogs(queue string) (all client.BacklogPage, err error) {
 	}
 }
 
-// statusesOf returns the status of each of some groups, as far as the broker tells it.
-func (r *Remote) statusesOf(groups []client.Group) map[client.Subscription]string {
+// statusesOf returns the status of each of some groups.
+func (r *Remote) statusesOf(groups []client.Group) (map[client.Subscription]string, error) {
 	found := map[client.Subscription]string{}
 	if len(groups) == 0 {
-		return found
+		return found, nil
 	}
 	queue := groups[0].QueueName
 	if slices.ContainsFunc(groups, func(g client.Group) bool { return g.QueueName != queue }) {
 		queue = ""
 	}
-	report, _ := r.backlogs(queue) //nolint:errcheck // the first release lacks the route, and its groups must still be listed
+	report, err := r.backlogs(queue)
 	for _, q := range report.Queues {
 		for _, g := range q.Groups {
 			found[client.Subscription{Queue: q.Queue, Group: g.Group}] = g.Status
 		}
 	}
-	return found
+	return found, err
 }
 
 var attentionColumns = command.Columns{

@@ -88,7 +88,11 @@ func (r *Remote) why(queue, group string) error {
 		}
 	}
 	if len(groups) == 0 {
-		r.printDiagnosis(r.diagnoseUnread(&q, settings))
+		report, err := r.backlogs(queue)
+		if err != nil {
+			return err
+		}
+		r.printDiagnosis(r.diagnoseUnread(&q, settings, &report))
 	}
 	for i, g := range groups {
 		s := client.Subscription{Queue: queue, Group: g.Name}
@@ -125,7 +129,7 @@ func (r *Remote) why(queue, group string) error {
 }
 
 // diagnoseUnread covers a queue without groups, for which the broker has no diagnosis.
-func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options) diagnosis {
+func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options, report *client.BacklogPage) diagnosis {
 	f := client.Finding{
 		Cause: "no_group", Severity: "problem", Messages: q.Totals.Total,
 		Summary: "No worker has popped from this queue, so it has no consumer group.",
@@ -143,14 +147,13 @@ func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options) diagnos
 	workers := suggestion{"To see where the workers poll", r.commandLine("workers", nil)}
 	return diagnosis{
 		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"},
-		slices.Concat([]finding{{f, []suggestion{workers}}}, r.memoryFindings(q.Name), r.lossFindings(q.Name)),
+		slices.Concat([]finding{{f, []suggestion{workers}}}, memoryFindings(report), r.lossFindings(report, q.Name)),
 	}
 }
 
 // memoryFindings has the broker's warning about its memory, if there is one.
-func (r *Remote) memoryFindings(queue string) []finding {
-	report, err := r.backlogs(queue)
-	if err != nil || report.MemoryWarning == "" { // the first release lacks the route
+func memoryFindings(report *client.BacklogPage) []finding {
+	if report.MemoryWarning == "" {
 		return nil
 	}
 	warning, remedy, _ := strings.Cut(report.MemoryWarning, "; ")
