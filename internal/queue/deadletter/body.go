@@ -12,8 +12,7 @@ import (
 //	| error: length, bytes | in version 2, last error: length, bytes | payload as stored: the rest |
 //
 // In an encrypted queue the errors are encrypted too. The original's position and group are in the
-// state.DeadLettered event. Versions are on disk: add, never change. Version 2 needs format 5, so it
-// is written only if there is a last error.
+// state.DeadLettered event. Versions are on disk: add, never change. Version 1 is only read.
 type Body struct {
 	id        queend.ID // of the original message
 	Retries   int64
@@ -26,19 +25,13 @@ type Body struct {
 
 func (b *Body) encode() []byte {
 	e := codec.Encoder{Buf: make([]byte, 0, 64+len(b.Text)+len(b.LastError)+len(b.Payload))}
-	version := plainBody
-	if b.LastError != "" {
-		version = bodyWithLastError
-	}
-	e.Byte(version)
+	e.Byte(bodyWithLastError)
 	e.ID(b.id)
 	e.Int(b.Retries)
 	e.Int(b.Attempts)
 	e.Int(b.Enqueued)
 	e.Text(b.Text)
-	if version == bodyWithLastError {
-		e.Text(b.LastError)
-	}
+	e.Text(b.LastError)
 	return append(e.Buf, b.Payload...)
 }
 

@@ -51,8 +51,7 @@ func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f 
 	return m.ID
 }
 
-// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body. A body
-// may have a last error only if format 5 is allowed.
+// Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.
 func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, original queend.Offset, m *segment.Message, body *Body) {
 	slot := svc.nextDeadLetterSlot(rec, p.Queue)
 	if m.Encrypted || p.Queue.Options.EncryptionEnabled {
