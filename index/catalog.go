@@ -60,11 +60,6 @@ func (c *Catalog) Reference(run *Run, start queend.Offset) {
 	c.Files[run.File].countExpired(run, 0, start)
 }
 
-// Release counts a run with no expired messages as unused.
-//
-// Deprecated: Use Unreference, which also handles a run with expired messages.
-func (c *Catalog) Release(run *Run) { c.Unreference(run, 0) }
-
 // Unreference counts a run as unused. start is the first retained offset of its partition, so that
 // the expired part of the run is not counted twice.
 func (c *Catalog) Unreference(run *Run, start queend.Offset) {

@@ -23,8 +23,8 @@ func (s *Setting) isShared() bool {
 	return !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
 }
 
-// sharedName is the name of a setting's digest. Those of ephemeral queues have one together, because older members
-// refuse a larger report.
+// sharedName is the name of a setting's digest. Those of ephemeral queues have one together, because a member of
+// 0.4.0 compares them under that name.
 func (s *Setting) sharedName() string {
 	const family = "QUEEN_EPHEMERAL_"
 	if strings.HasPrefix(s.Name, family) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -15,9 +14,6 @@ import (
 var otherVariables = strings.Fields(`QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN
 	AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_SHARED_CREDENTIALS_FILE AWS_PROFILE
 	AWS_REGION AWS_DEFAULT_REGION`)
-
-// renamed maps the former name of a setting to the present one.
-var renamed = map[string]string{"POP_DEFAULT_TIMEOUT_MS": "DEFAULT_TIMEOUT"}
 
 // subjects maps the first word of a name to the vital setting without which nothing else on that subject has a purpose.
 // Other names with our prefix are not refused, because Queen has many that have no meaning here.
@@ -68,7 +64,7 @@ func (e Environment) unknownVariables() (unknown []unknownVariable) {
 		name := leadingName.FindStringSubmatch(key)[1]
 		meant := name
 		if !slices.Contains(known, name) {
-			meant = cmp.Or(renamed[name], nearest(name, known))
+			meant = nearest(name, known)
 		}
 		if meant != "" || ownPrefix.MatchString(name) {
 			unknown = append(unknown, unknownVariable{name, meant})

@@ -23,7 +23,6 @@ func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
 		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT QUEEN_TLS_CERTIFICATE",
 		"RETENTION_INTERVAL":   "RETENTION_INTERVAL_SECONDS",
 		"PORT":                 "QUEEN_PORT QUEEND_PORT PROT port",
-		"DEFAULT_TIMEOUT":      "POP_DEFAULT_TIMEOUT_MS",
 		"AWS_ACCESS_KEY_ID":    "AWS_ACCESS_KEY",
 	} {
 		for name := range strings.FieldsSeq(names) {

@@ -53,7 +53,7 @@ func (a *AuditEntry) encode() []byte {
 	return append(e.Buf, a.Details...)
 }
 
-// auditTxnID returns the transaction id of an entry's message. It holds AuditEntry.At, where older versions ignore it.
+// auditTxnID returns the transaction id of an entry's message. It holds AuditEntry.At.
 func auditTxnID(id queend.ID, at int64) []byte {
 	return strconv.AppendInt(append(id.Append(nil), '@'), at, 10)
 }

@@ -88,7 +88,7 @@ type StatusQueueHead struct {
 	Config    statusConfig  `json:"config"`
 }
 
-// StatusTotals has the counts both nested and flat, because older and newer clients differ.
+// StatusTotals has the counts both nested and flat, because Queen's clients differ.
 type StatusTotals struct {
 	Messages FiveCounts `json:"messages"`
 	Counts

@@ -21,7 +21,7 @@ type ackCall struct {
 	counts bool // the response counts the results instead of listing them (B8)
 }
 
-// wantsCounts reads the member answer. Other values are ignored, as the whole member was by earlier versions.
+// wantsCounts reads the member answer. Other values are ignored.
 func wantsCounts(v jsonscan.Value) bool { return httpx.ScalarText(v) == "counts" }
 
 var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAck),

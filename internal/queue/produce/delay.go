@@ -23,8 +23,8 @@ type Delay struct {
 // TimerFor returns a timer that is due when a delay ends, for a record with a timestamp. The caller
 // holds the lock.
 //
-// Format 4 can hold the timer unless Named differs from state.LooksNamed. A delay avoids that by ending
-// a microsecond later.
+// An export has only the due time, from which an import tells an instant from a delay (state.LooksNamed).
+// A delay that would look like an instant therefore ends a microsecond later.
 func (svc *Service) TimerFor(d Delay, timestamp int64) state.Timer {
 	t := state.Timer{Due: d.Micros, Named: d.Absolute, Created: timestamp}
 	if !d.Absolute {
