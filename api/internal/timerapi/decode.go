@@ -216,8 +216,7 @@ func (d *opDecoder) finishSchedule() error {
 	return nil
 }
 
-// readTime prefers dueInstant to delayMs, so that a client can send both and still work with a broker
-// that knows only the delay (T29).
+// readTime prefers dueInstant to delayMs (T29).
 func (d *opDecoder) readTime() error {
 	var ok bool
 	d.Instant = d.instant.Raw != nil
