@@ -279,7 +279,7 @@ func (c *simContext) Err() error {
 func (c *simContext) Done() <-chan struct{} {
 	pc, _, _, _ := runtime.Caller(1)
 	switch name := runtime.FuncForPC(pc).Name(); {
-	case strings.HasSuffix(name, "(*popPlan).read"):
+	case strings.HasSuffix(name, "(*popReader).read"):
 		c.sim.sleep(time.Millisecond)
 	case !strings.HasSuffix(name, "erase.(*Service).begin"):
 		return nil

@@ -53,7 +53,7 @@ func (svc *Service) CheckLeases(batch *Batch) error {
 		return engine.ErrLeaseOutlasted
 	}
 	for _, p := range batch.pops {
-		if svc.engine.Outlasted(p.leaseEnd) {
+		if svc.engine.Outlasted(p.claim.leaseEnd) {
 			return engine.ErrLeaseOutlasted
 		}
 	}

@@ -18,8 +18,8 @@ func checkWorker(name string) error {
 
 // notePoll records who asks the pop's group or label for messages.
 func (p *popPlan) notePoll() {
-	now := p.startedAt // most pops need no further reading of the clock
-	if p.slept {
+	now := p.wait.startedAt // most pops need no further reading of the clock
+	if p.wait.slept {
 		now = p.svc.engine.Now()
 	}
 	if p.label != nil {
@@ -27,7 +27,7 @@ func (p *popPlan) notePoll() {
 	} else {
 		p.worker = p.svc.delivery.NotePoll(p.group, &p.req.Caller, p.req.Pinned, now)
 	}
-	if p.waiter != nil {
-		p.waiter.Worker = p.worker
+	if p.wait.waiter != nil {
+		p.wait.waiter.Worker = p.worker
 	}
 }

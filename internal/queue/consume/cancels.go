@@ -16,16 +16,16 @@ import (
 // claim passes it like an expired one, and until then only the holder of a live lease can still complete it.
 
 // isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
-func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
-	return state.Expiry(m) <= now || p.svc.state.IsCancelled(c.partition, c.group, m.Offset)
+func (oc *orderedClaim) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
+	return state.Expiry(m) <= now || oc.svc.state.IsCancelled(c.partition, c.group, m.Offset)
 }
 
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
-func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
-	annotation, found := p.svc.state.CancelOf(c.partition, c.group, off)
+func (cl *popClaim) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
+	annotation, found := cl.svc.state.CancelOf(c.partition, c.group, off)
 	if found {
 		job := c.pos.Standing(c.partition, off)
-		outcome.For(p.svc.engine, rec, c.group).Add(outcome.CancelledBy(&annotation, c.partition, &job))
+		outcome.For(cl.svc.engine, rec, c.group).Add(outcome.CancelledBy(&annotation, c.partition, &job))
 	}
 	return found
 }

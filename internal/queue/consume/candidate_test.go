@@ -52,9 +52,9 @@ func TestABatchSpansAsManyPendingMessagesAsWereAskedFor(t *testing.T) {
 }
 
 func TestFL44_AMessageExpiresAtTheEndOfItsLifetime(t *testing.T) {
-	p := popPlan{svc: &Service{engine: &engine.Engine{}, state: state.New()}}
+	oc := orderedClaim{svc: &Service{engine: &engine.Engine{}, state: state.New()}}
 	msgs := []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}
 	c := &candidate{max: 10, msgs: msgs}
-	assert.Equal(t, len(p.splitUnwanted(c, state.Second)), 1)
+	assert.Equal(t, len(oc.splitUnwanted(c, state.Second)), 1)
 	assert.Equal(t, len(c.msgs), 2)
 }

@@ -92,14 +92,14 @@ func (a *ackPlan) noteBatchEnds(target *ackTarget, s *settling, out *settlement)
 }
 
 // countStarts counts the wait of each message that a claim delivers for the first time.
-func (p *popPlan) countStarts(q *state.Queue, now int64, messages []Delivered) {
+func (cl *popClaim) countStarts(q *state.Queue, now int64, messages []Delivered) {
 	work := traffic.WorkOf(q)
 	for i := range messages {
 		if m := &messages[i]; m.Attempt == 1 {
 			work.Wait.Observe(now-m.Time, 1)
 		}
 	}
-	if p.req.AutoAck {
+	if cl.req.AutoAck {
 		work.Outcomes[traffic.Completed] += uint64(len(messages))
 	}
 }

@@ -22,37 +22,32 @@ const (
 
 // splitUnwanted takes the expired and cancelled messages from the front of msgs. The batch after them ends before the
 // next such message.
-func (p *popPlan) splitUnwanted(c *candidate, now int64) (unwanted []segment.Message) {
+func (oc *orderedClaim) splitUnwanted(c *candidate, now int64) (unwanted []segment.Message) {
 	first := 0
-	for first < len(c.msgs) && p.isUnwanted(c, &c.msgs[first], now) {
+	for first < len(c.msgs) && oc.isUnwanted(c, &c.msgs[first], now) {
 		first++
 	}
 	unwanted, c.msgs = c.msgs[:first], c.msgs[first:min(first+c.max, len(c.msgs))]
-	if end := slices.IndexFunc(c.msgs, func(m segment.Message) bool { return p.isUnwanted(c, &m, now) }); end >= 0 {
+	if end := slices.IndexFunc(c.msgs, func(m segment.Message) bool { return oc.isUnwanted(c, &m, now) }); end >= 0 {
 		c.msgs = c.msgs[:end]
 	}
 	return unwanted
 }
 
-// examine counts a message that is passed instead of delivered towards MaxExamined.
-func (p *popPlan) examine(m *segment.Message) {
-	p.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
-}
-
 // expire counts the expired messages among unwanted ones. If the queue asks for it, they become dead letters, with the
 // counts of their earlier deliveries.
-func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Message) {
+func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segment.Message) {
 	var expired []segment.Message
 	for i := range unwanted {
-		p.examine(&unwanted[i])
-		if !p.passIfCancelled(rec, c, unwanted[i].Offset) {
+		oc.pop.picker.examine(&unwanted[i])
+		if !oc.claim.passIfCancelled(rec, c, unwanted[i].Offset) {
 			expired = append(expired, unwanted[i])
 		}
 	}
 	delivery.Of(c.group).Expired += uint64(len(expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(expired))
 	if len(expired) == 0 || !c.partition.Queue.Options.FileExpired {
-		p.keepExpired(rec, c, expired)
+		oc.keepExpired(rec, c, expired)
 		return
 	}
 	cur := c.pos.Cursor.Within(expired[0].Offset)
@@ -64,34 +59,34 @@ func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Mes
 				failure.Retries = f.Retry
 			}
 		}
-		p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
+		oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
 	}
-	p.filed = true
+	oc.claim.filed = true
 }
 
 // keepExpired adds the outcomes of expired messages that become no dead letters.
-func (p *popPlan) keepExpired(rec *state.Record, c *candidate, expired []segment.Message) {
+func (oc *orderedClaim) keepExpired(rec *state.Record, c *candidate, expired []segment.Message) {
 	entries := make([]outcome.Entry, len(expired))
 	for i := range expired {
 		m := &expired[i]
 		job := c.pos.Standing(c.partition, m.Offset)
 		entries[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, &job)
-		p.filed = true
+		oc.claim.filed = true
 	}
-	outcome.For(p.svc.engine, rec, c.group).Add(entries...)
+	outcome.For(oc.svc.engine, rec, c.group).Add(entries...)
 }
 
 // awaitRoom slows a pop that files very many expired messages down to the speed of the log and the flush. It is
 // never refused, because the messages behind them must be delivered even from a full disk.
-func (p *popPlan) awaitRoom() error {
-	if !p.filed {
+func (cl *popClaim) awaitRoom() error {
+	if !cl.filed {
 		return nil
 	}
-	p.filed = false
-	if release, err := p.svc.engine.Admission.Admit(p.ctx, 0); err == nil {
+	cl.filed = false
+	if release, err := cl.svc.engine.Admission.Admit(cl.pop.ctx, 0); err == nil {
 		release()
 	}
-	return p.svc.engine.Await(p.ctx, p.lsn)
+	return cl.svc.engine.Await(cl.pop.ctx, cl.pop.lsn)
 }
 
 // endDelayAtExpiry shortens the retry delay of a cursor that an ack has planned, so that a message holds up its

@@ -41,11 +41,11 @@ type filtering struct {
 }
 
 // gatherMatching is gather for a filtered group.
-func (p *popPlan) gatherMatching(c *candidate, want int) action {
+func (oc *orderedClaim) gatherMatching(c *candidate, want int) action {
 	part, from := c.partition, c.from
 	if !c.read.covers(c, want) || c.read.filtering == nil || c.read.filtering.filter != c.group.Filter {
 		until := part.Reservations().Until(c.group.Name, from, min(from+maxFiltered, part.End))
-		c.read.start(c, want, p.svc.store.View(part, from, int64(until-from)))
+		c.read.start(c, want, oc.svc.store.View(part, from, int64(until-from)))
 		c.read.filtering = &filtering{
 			filter: c.group.Filter, queue: part.Queue.Name, partition: part.Name, marks: c.pos.Cursor.Marks(),
 			own: slices.Clone(part.Reservations().Within(from, until)), end: from,
@@ -73,7 +73,7 @@ func (r *reading) nextMatch(off queend.Offset) queend.Offset {
 
 // readMatching examines a candidate's view up to the first match that it does not want. Its steps grow, so that a filter
 // that most messages match reads little more than the batch. The caller does not hold the lock.
-func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.Message, err error) {
+func (rd *popReader) readMatching(c *candidate, maxBytes int64) (matches []segment.Message, err error) {
 	f := c.read.filtering
 	f.gaps = len(f.marks.DoneFrom(c.read.from))
 	matches, maxBytes = []segment.Message{}, min(maxBytes, maxFilteredBytes)
@@ -88,23 +88,23 @@ func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.
 		}
 		maxBytes -= payloadBytes(read)
 		before, full := len(matches), false
-		matches, full = p.appendMatching(c, matches, read)
-		p.keepOnly(matches[before:], read)
+		matches, full = rd.appendMatching(c, matches, read)
+		rd.pop.memory.keepOnly(matches[before:], read)
 		spent := maxBytes <= 0 || c.read.view.OtherBudget <= 0
-		if full || spent || len(read) < step || !p.mayReadFurther() {
+		if full || spent || len(read) < step || !rd.pop.memory.mayReadFurther() {
 			return matches, nil
 		}
 	}
 }
 
 // appendMatching examines the messages of one step, and reports whether the batch has ended among them.
-func (p *popPlan) appendMatching(c *candidate, matches, read []segment.Message) (_ []segment.Message, full bool) {
+func (rd *popReader) appendMatching(c *candidate, matches, read []segment.Message) (_ []segment.Message, full bool) {
 	f := c.read.filtering
 	for i := range read {
 		m := &read[i]
 		done := f.marks.IsDone(m.Offset)
 		if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 ||
-			p.svc.engine.Matches(f.filter, f.queue, f.partition, m)) {
+			rd.svc.engine.Matches(f.filter, f.queue, f.partition, m)) {
 			if len(matches) == c.read.want {
 				return matches, true
 			}
@@ -139,16 +139,4 @@ func (c *candidate) markUnmatched() *state.Marks {
 	}
 	c.countUnmatched(c.read.nextMatch(c.msgs[len(c.msgs)-1].Offset+1), len(c.msgs))
 	return c.pos.Cursor.Marks().WithDoneRanges(gaps)
-}
-
-// stopsExamining reports whether the pop has spent its time on messages that did not match. The next goes on from there.
-func (p *popPlan) stopsExamining() bool {
-	if p.passingSince == 0 {
-		return false
-	}
-	end := p.deadline
-	if !p.req.Wait {
-		end = p.startedAt + filterPatience
-	}
-	return p.svc.engine.Now() >= max(end, p.passingSince+filterGrace) || p.svc.delivery.Closing
 }

@@ -18,28 +18,28 @@ import (
 // maxJobPartitions bounds the partitions from which one pop takes jobs.
 const maxJobPartitions = 1024
 
+// parallelClaim is the part of a claim for partitions that deliver jobs. It leases each job on its own, so other pops
+// may claim from the same partition, and it logs only the jobs that it changes.
+type parallelClaim struct {
+	pop   *popPlan
+	svc   *Service
+	req   *PopRequest
+	claim *popClaim
+
+	opened int // new jobs that it has leased so far, which count towards the bound of open jobs (P8)
+}
+
 // followDelivery gives a candidate the parts for the kind of delivery that its cursor has now.
-func (p *popPlan) followDelivery(c *candidate) {
+func (cl *popClaim) followDelivery(c *candidate) {
 	switch {
 	case !c.partition.Cursors.Find(c.group.ID).Parallel(c.partition):
-		p.endJobs(c)
+		cl.pop.reader.endJobs(c)
 	case c.jobs == nil:
 		c.read.end(c.group)
-		c.jobs = new(jobClaim)
+		c.jobs = new(jobCandidate)
 	default:
 		c.jobs.jobsToPass = jobsToPass{}
 	}
-}
-
-// endJobs ends the reads of a candidate's jobs.
-func (p *popPlan) endJobs(c *candidate) {
-	if c.jobs == nil {
-		return
-	}
-	for source := range jobSources {
-		p.svc.leaveRead(&c.jobs.reads[source])
-	}
-	c.jobs = nil
 }
 
 // jobsArePartitions reports whether each job counts towards the pop's partitions. A worker that sends both limits has
@@ -67,8 +67,9 @@ func (c *candidate) job(off queend.Offset) *state.JobState {
 
 var neverDelivered state.JobState
 
-// passJobs is pass for jobs. If the candidate delivers some too, leaseJobs adds one event for all.
-func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
+// pass plans the end of the jobs that a verdict leaves out. If the candidate delivers some too, lease adds one event
+// for all.
+func (pc *parallelClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	x, o := c.jobs, &c.partition.Queue.Options
 	x.edit = c.pos.EditJobs(c.group, c.partition)
 	if !v.passesJobs {
@@ -77,67 +78,67 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 	for _, r := range x.ranges {
 		x.edit.Finish(r.First, r.Last+1)
 	}
-	p.examined += len(x.ranges)
+	pc.pop.picker.examined += len(x.ranges)
 	for _, span := range x.damaged {
 		x.edit.Put(span)
 		markDamaged(c.group, c.partition, x.failure())
 	}
 	if x.unmatched > 0 {
 		delivery.Of(c.group).Filtered += uint64(x.unmatched)
-		p.passingSince = cmp.Or(p.passingSince, p.svc.engine.Now())
+		pc.pop.wait.passingSince = cmp.Or(pc.pop.wait.passingSince, pc.svc.engine.Now())
 	}
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(x.givenUp))
 	for i := range x.cancelled {
-		p.finishJob(c, &x.cancelled[i])
-		p.passIfCancelled(rec, c, x.cancelled[i].Offset)
+		pc.finishJob(c, &x.cancelled[i])
+		pc.claim.passIfCancelled(rec, c, x.cancelled[i].Offset)
 	}
 	for i := range x.expired {
 		m := &x.expired[i]
-		p.giveUpJob(rec, c, m, o.FileExpired, deadletter.Expired, c.job(m.Offset).Deliveries)
+		pc.giveUpJob(rec, c, m, o.FileExpired, deadletter.Expired, c.job(m.Offset).Deliveries)
 	}
 	for i := range x.givenUp {
 		m := &x.givenUp[i]
-		p.giveUpJob(rec, c, m, state.FilesDeadLetters(o), deliveryLimit, c.job(m.Offset).Losses)
+		pc.giveUpJob(rec, c, m, state.FilesDeadLetters(o), deliveryLimit, c.job(m.Offset).Losses)
 	}
-	p.cursorMoved = true
+	pc.claim.cursorMoved = true
 	if v.action != actionDeliver {
 		x.edit.AddTo(rec)
 	}
 }
 
-func (p *popPlan) finishJob(c *candidate, m *segment.Message) {
+func (pc *parallelClaim) finishJob(c *candidate, m *segment.Message) {
 	c.jobs.edit.Finish(m.Offset, m.Offset+1)
-	p.examine(m)
+	pc.pop.picker.examine(m)
 }
 
-func (p *popPlan) giveUpJob(
+func (pc *parallelClaim) giveUpJob(
 	rec *state.Record, c *candidate, m *segment.Message, file bool, why string, attempts int32,
 ) {
-	p.finishJob(c, m)
-	p.filed = true
+	pc.finishJob(c, m)
+	pc.claim.filed = true
 	job := c.job(m.Offset)
 	if !file || m.Gone {
 		entry := outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, job)
 		if why != deadletter.Expired {
 			entry.Kind, entry.Error = outcome.Dropped, why
 		}
-		outcome.For(p.svc.engine, rec, c.group).Add(entry)
+		outcome.For(pc.svc.engine, rec, c.group).Add(entry)
 		return
 	}
 	failure := deadletter.Failure{
 		At: m.Offset, Text: why, LastError: job.Error.String(),
 		Retries: int64(job.Failures), Attempts: int64(attempts), Worker: job.Worker.String(),
 	}
-	p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
+	pc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
 }
 
-// leaseJobs plans the claim of a candidate's jobs, and adds them to the result.
-func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) claimed {
+// lease plans the claim of a candidate's jobs, and adds them to the result.
+func (pc *parallelClaim) lease(rec *state.Record, c *candidate, lease queend.ID) claimed {
 	part, edit := c.partition, c.jobs.edit
 	delivery.NoteTurn(part, c.group, c.job(c.msgs[0].Offset).Deliveries > 0)
-	delivery.Of(c.group).JobBatch = p.mostFrom(part, c.group, p.limits.batch)
+	delivery.Of(c.group).JobBatch = pc.pop.mostFrom(part, c.group, pc.pop.limits.batch)
 	sortByOffset(c.msgs)
 	undo := claimed{partition: part, group: c.group, messages: len(c.msgs), jobs: make([]claimedJob, len(c.msgs))}
 	from := slices.Repeat([]DeliveredFrom{deliveredFrom(part)}, len(c.msgs))
@@ -145,12 +146,12 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 	for i := range c.msgs {
 		m := &c.msgs[i]
 		was := c.job(m.Offset)
-		is := p.leased(*was, part.Queue, lease, rec.Timestamp)
+		is := pc.leased(*was, part.Queue, lease, rec.Timestamp)
 		from[i].Attempt, from[i].firstAt = int(is.Deliveries), is.FirstAt
 		from[i].JobHandle = part.JobHandle(m.Offset, m.TxnID)
-		p.result.Messages = append(p.result.Messages, Delivered{m, &from[i]})
+		pc.pop.result.Messages = append(pc.pop.result.Messages, Delivered{m, &from[i]})
 		undo.jobs[i] = claimedJob{m.Offset, was}
-		if p.req.AutoAck {
+		if pc.req.AutoAck {
 			edit.Finish(m.Offset, m.Offset+1)
 			continue
 		}
@@ -158,12 +159,12 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 			size = countedSize(part, c.msgs[i:i+1])
 		}
 		is.Size = cmp.Or(was.Size, uint32(size))
-		p.noteLeaseEnd(is.Until, rec.Timestamp)
-		is.Until = p.limitRun(part.Queue, rec.Timestamp, is.Until)
+		pc.claim.noteLeaseEnd(is.Until, rec.Timestamp)
+		is.Until = pc.claim.limitRun(part.Queue, rec.Timestamp, is.Until)
 		edit.Set(m.Offset, is)
 		delivery.PlanJobTrial(c.group, was, &is)
 		if was.Deliveries == 0 {
-			p.opened++
+			pc.opened++
 		}
 	}
 	edit.NoteDelivery(rec.Timestamp)
@@ -187,13 +188,13 @@ func countedSize(p *state.Partition, msgs []segment.Message) int {
 }
 
 // leased returns the state of a job after its claim. The delivery counts as lost until an ack takes that back (A3).
-func (p *popPlan) leased(job state.JobState, q *state.Queue, lease queend.ID, now int64) state.JobState {
-	job.Lease, job.Worker = lease, state.Share(p.req.Caller.Worker)
-	job.Claimed, job.Until, job.FirstAt = now, now+p.leaseLength(q), cmp.Or(job.FirstAt, now)
-	job.Unacked, job.Received = true, p.req.Receive != nil
+func (pc *parallelClaim) leased(job state.JobState, q *state.Queue, lease queend.ID, now int64) state.JobState {
+	job.Lease, job.Worker = lease, state.Share(pc.req.Caller.Worker)
+	job.Claimed, job.Until, job.FirstAt = now, now+pc.claim.leaseLength(q), cmp.Or(job.FirstAt, now)
+	job.Unacked, job.Received = true, pc.req.Receive != nil
 	job.Cumulative, job.Individual = false, false
 	job.Deliveries, job.Losses = state.OneMore(job.Deliveries), state.OneMore(job.Losses)
-	if !p.countsLosses(q) {
+	if !pc.claim.countsLosses(q) {
 		job.Losses = 0
 	}
 	return job

@@ -73,14 +73,14 @@ func (w *jobWindow) from(off queend.Offset, filter *where.Filter) knownJobs {
 }
 
 // knownJobs returns what memory has from an offset on.
-func (p *popPlan) knownJobs(c *candidate, source jobSource, from queend.Offset) knownJobs {
+func (rd *popReader) knownJobs(c *candidate, source jobSource, from queend.Offset) knownJobs {
 	if c.group.Filter == nil && c.partition.InTail(from) {
 		return knownJobs{from: from, end: c.partition.End, tail: c.partition.Tail}
 	}
 	if known := c.jobs.reads[source].window.from(from, c.group.Filter); known.end > from {
 		return known
 	}
-	cached, _ := p.svc.windows.Get(c.windowKey(source))
+	cached, _ := rd.svc.windows.Get(c.windowKey(source))
 	return cached.from(from, c.group.Filter)
 }
 
@@ -119,28 +119,30 @@ type sourceRead struct {
 
 func (r *sourceRead) pending() bool { return r.shared != nil && !r.finished }
 
-func (x *jobClaim) pending() bool {
+func (x *jobCandidate) pending() bool {
 	if x == nil {
 		return false
 	}
 	return x.reads[retries].pending() || x.reads[newJobs].pending()
 }
 
-func (x *jobClaim) failure() error { return cmp.Or(x.reads[retries].failure, x.reads[newJobs].failure) }
+func (x *jobCandidate) failure() error {
+	return cmp.Or(x.reads[retries].failure, x.reads[newJobs].failure)
+}
 
 // startJobRead joins the running read of a source, or begins one for its next spans.
-func (p *popPlan) startJobRead(c *candidate, source jobSource, spans iter.Seq[state.JobSpan], want int) {
-	p.svc.leaveRead(&c.jobs.reads[source])
+func (rd *popReader) startJobRead(c *candidate, source jobSource, spans iter.Seq[state.JobSpan], want int) {
+	rd.svc.leaveRead(&c.jobs.reads[source])
 	key := c.windowKey(source)
-	r := p.svc.jobReads[key]
+	r := rd.svc.jobReads[key]
 	switch {
-	case p.meter.Share.Overdrawn(): // so it shares no read
-		r = p.svc.newJobRead(c, source, spans, want)
+	case rd.pop.memory.meter.Share.Overdrawn(): // so it shares no read
+		r = rd.svc.newJobRead(c, source, spans, want)
 	case r == nil || r.isOver() || r.cold:
-		r = p.svc.newJobRead(c, source, spans, want)
-		p.svc.jobReads[key] = r
+		r = rd.svc.newJobRead(c, source, spans, want)
+		rd.svc.jobReads[key] = r
 	default:
-		p.yielded = true
+		rd.pop.wait.yielded = true
 	}
 	r.pops++
 	r.wanted += want
@@ -174,6 +176,17 @@ func (svc *Service) newJobRead(c *candidate, source jobSource, spans iter.Seq[st
 	return r
 }
 
+// endJobs ends the reads of a candidate's jobs.
+func (rd *popReader) endJobs(c *candidate) {
+	if c.jobs == nil {
+		return
+	}
+	for source := range jobSources {
+		rd.svc.leaveRead(&c.jobs.reads[source])
+	}
+	c.jobs = nil
+}
+
 // leaveRead ends a candidate's part in a read. The last unpins its files.
 func (svc *Service) leaveRead(own *sourceRead) {
 	r := own.shared
@@ -195,8 +208,8 @@ func (svc *Service) leaveRead(own *sourceRead) {
 
 // shareReads makes a partition ready again while it has more jobs than the pops want that wait for its reads or for
 // memory. Other pops would otherwise take less urgent jobs meanwhile (P4).
-func (p *popPlan) shareReads(c *candidate) {
-	wanted := p.svc.jobsAwaitingMemory[cursorKey{c.partition.ID, c.group.ID}]
+func (rd *popReader) shareReads(c *candidate) {
+	wanted := rd.svc.jobsAwaitingMemory[cursorKey{c.partition.ID, c.group.ID}]
 	for _, r := range c.jobs.reads {
 		if r.pending() && r.shared.cold {
 			return
@@ -205,14 +218,14 @@ func (p *popPlan) shareReads(c *candidate) {
 			wanted += r.shared.wanted
 		}
 	}
-	if p.exists(c) && c.pos.MostDeliverable(c.group, c.partition) > int64(max(wanted, c.max)) {
-		p.svc.delivery.UpdateReadiness(c.partition, c.group)
+	if rd.pop.exists(c) && c.pos.MostDeliverable(c.group, c.partition) > int64(max(wanted, c.max)) {
+		rd.svc.delivery.UpdateReadiness(c.partition, c.group)
 	}
 }
 
 // readJobs runs or awaits the reads of a candidate, and returns their size. A pop that has only waited reads for
 // itself after a failure, and so does one with the overdraft. The caller does not hold the lock.
-func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error) {
+func (rd *popReader) readJobs(c *candidate, maxBytes int64) (bytes int64, err error) {
 	for source := range jobSources {
 		own := &c.jobs.reads[source]
 		if !own.pending() {
@@ -221,14 +234,14 @@ func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error
 		var err error
 		switch {
 		case own.shared.begun.CompareAndSwap(false, true):
-			err = p.runJobRead(c, own.shared, maxBytes)
-		case !own.shared.isOver() && p.meter.Share.Overdrawn():
+			err = rd.runJobRead(c, own.shared, maxBytes)
+		case !own.shared.isOver() && rd.pop.memory.meter.Share.Overdrawn():
 			own.finished = true
 			continue
 		default:
 			select {
 			case <-own.shared.over:
-			case <-p.ctx.Done(): // the next attempt ends the pop
+			case <-rd.pop.ctx.Done(): // the next attempt ends the pop
 				return bytes, nil
 			}
 		}
@@ -243,17 +256,17 @@ func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error
 
 // runJobRead fills the window of a read, and caches it. An error after some jobs is left to the read that needs the
 // others.
-func (p *popPlan) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
+func (rd *popReader) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
 	defer close(r.over)
 	bookmark := &segment.Bookmark{}
 	defer bookmark.Release()
-	filler := windowFiller{p: p, c: c, jobRead: r, budget: maxBytes}
+	filler := windowFiller{p: rd.pop, c: c, jobRead: r, budget: maxBytes}
 	if r.window.filter != nil {
 		filler.budget = min(maxBytes, maxFilteredBytes)
 	}
 	var err error
 	for i, more := 0, true; i < len(r.views) && more; i++ {
-		r.views[i].Bookmark, r.views[i].Meter = bookmark, p.meter
+		r.views[i].Bookmark, r.views[i].Meter = bookmark, rd.pop.memory.meter
 		more, err = filler.readView(r.views[i])
 	}
 	w := r.window
@@ -266,9 +279,9 @@ func (p *popPlan) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
 	slices.SortFunc(w.examined, func(a, b state.DoneRange) int { return cmp.Compare(a.First, b.First) })
 	sortByOffset(w.msgs)
 	if len(w.msgs) > r.want {
-		p.svc.windows.Put(r.key, w, int(w.bytes))
+		rd.svc.windows.Put(r.key, w, int(w.bytes))
 	} else {
-		p.svc.windows.Drop(r.key)
+		rd.svc.windows.Drop(r.key)
 	}
 	return nil
 }
@@ -299,7 +312,7 @@ func (f *windowFiller) nextStep() (count, maxBytes int64) {
 	switch {
 	case len(w.examined) == 0:
 		return 1, 1
-	case !f.p.mayReadFurther():
+	case !f.p.memory.mayReadFurther():
 		return 0, 0
 	case count <= 0 && !f.cold:
 		count, maxBytes = int64(f.most-len(w.msgs)), min(maxBytes, aheadBytes-w.bytes)
@@ -319,7 +332,7 @@ func (f *windowFiller) readView(view *store.View) (more bool, err error) {
 			return false, nil
 		}
 		if f.cold {
-			view.Patience = f.p.patienceFor(f.c, len(w.examined) > 0)
+			view.Patience = f.p.reader.patienceFor(f.c, len(w.examined) > 0)
 		}
 		read, err := view.ReadUpTo(nil, count, maxBytes)
 		if len(read) == 0 || err != nil {
@@ -329,7 +342,7 @@ func (f *windowFiller) readView(view *store.View) (more bool, err error) {
 		f.budget -= store.Meter{}.Cost(read)
 		kept := f.appendMatching(read)
 		w.bytes += store.Meter{}.Cost(kept)
-		f.c.jobs.charged += f.p.meter.Cost(kept)
+		f.c.jobs.charged += f.p.memory.meter.Cost(kept)
 	}
 	return true, nil
 }
@@ -347,5 +360,5 @@ func (f *windowFiller) appendMatching(read []segment.Message) (kept []segment.Me
 			w.msgs = append(w.msgs, *m)
 		}
 	}
-	return f.p.keepOnly(w.msgs[before:], read)
+	return f.p.memory.keepOnly(w.msgs[before:], read)
 }

@@ -20,8 +20,8 @@ const (
 	jobSources
 )
 
-// jobClaim is the part of a candidate that it needs if it delivers jobs.
-type jobClaim struct {
+// jobCandidate is the part of a candidate that it needs if it delivers jobs.
+type jobCandidate struct {
 	reads   [jobSources]sourceRead
 	charged int64 // the memory of what those have read
 	edit    *state.JobEdit
@@ -47,9 +47,9 @@ func (x *jobsToPass) count() int {
 
 // prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
 // and take turns at the front, where no limit of the response can cut them off.
-func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
-	s := jobSelection{p: p, c: c, now: p.svc.engine.Now(), bytes: maxBytes}
-	s.hasCancels = p.svc.state.HasCancels(c.partition)
+func (pc *parallelClaim) prepareJobs(c *candidate, maxBytes int64) popVerdict {
+	s := jobSelection{p: pc.pop, c: c, now: pc.svc.engine.Now(), bytes: maxBytes}
+	s.hasCancels = pc.svc.state.HasCancels(c.partition)
 	first, second := retries, newJobs
 	if delivery.NewFirst(c.partition, c.group) {
 		first, second = second, first
@@ -68,42 +68,42 @@ func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 		c.msgs = nil
 		return popVerdict{action: actionLoad}
 	case nothing && s.undecryptable != nil:
-		return p.holdBack(c, *s.undecryptable)
+		return pc.claim.holdBack(c, *s.undecryptable)
 	case nothing:
-		return p.withoutJobs(c)
+		return pc.withoutJobs(c)
 	case c.jobs.unread && s.isLopsided():
 		c.msgs = nil
 		return popVerdict{action: actionRequeue}
 	case len(c.msgs) == 0:
 		return popVerdict{passesJobs: true}
 	}
-	p.keepSpent(c)
+	pc.keepSpent(c)
 	return popVerdict{passesJobs: passes, action: actionDeliver}
 }
 
 // withoutJobs is the verdict on a candidate that looked ready, but has yielded nothing.
-func (p *popPlan) withoutJobs(c *candidate) popVerdict {
+func (pc *parallelClaim) withoutJobs(c *candidate) popVerdict {
 	if err := c.jobs.failure(); err != nil {
-		p.putAside(c, err)
+		pc.pop.reader.putAside(c, err)
 		if c.postponed {
 			return popVerdict{action: actionRequeue}
 		}
-		return popVerdict{action: p.locate(c)} // which reports the failure of the bucket
+		return popVerdict{action: pc.claim.locate(c)} // which reports the failure of the bucket
 	}
-	now := p.svc.engine.Now()
-	if p.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
+	now := pc.svc.engine.Now()
+	if pc.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
 		return popVerdict{action: actionDrop}
 	}
 	if delivery.Unadvanced(c.partition, c.group, now) {
-		p.examined = MaxExamined
+		pc.pop.picker.examined = MaxExamined
 	}
 	return popVerdict{action: actionRequeue}
 }
 
 // keepSpent leaves only the jobs that must be redriven, if there are any. A later claim delivers the others.
-func (p *popPlan) keepSpent(c *candidate) {
-	spent := func(m segment.Message) bool { return p.isSpent(c, &m) }
-	if p.req.Receive != nil && slices.ContainsFunc(c.msgs, spent) {
+func (pc *parallelClaim) keepSpent(c *candidate) {
+	spent := func(m segment.Message) bool { return pc.claim.isSpent(c, &m) }
+	if pc.req.Receive != nil && slices.ContainsFunc(c.msgs, spent) {
 		c.msgs = slices.DeleteFunc(c.msgs, func(m segment.Message) bool { return !spent(m) })
 	}
 }
@@ -142,7 +142,7 @@ func (s *jobSelection) allowed(source jobSource, n int) int {
 	if source == retries {
 		return n
 	}
-	return max(min(n, s.p.svc.delivery.JobRoom(s.c.group)-s.p.opened), 0)
+	return max(min(n, s.p.svc.delivery.JobRoom(s.c.group)-s.p.parallel.opened), 0)
 }
 
 // count counts the jobs of a source, up to a number.
@@ -171,7 +171,7 @@ func (s *jobSelection) take(source jobSource, n int) {
 		from, end := max(span.First, s.c.partition.Start), span.Last+1
 		s.pass(span.First, min(from, end))
 		for from < end && s.left > 0 {
-			known := s.p.knownJobs(s.c, source, from)
+			known := s.p.reader.knownJobs(s.c, source, from)
 			if known.end == from {
 				if after := s.setAside(&span, from); after > from {
 					from = after
@@ -297,7 +297,7 @@ func (s *jobSelection) startReads(nothing bool) (waits bool) {
 			r.failure = nil
 		}
 		if s.lacks[source] > 0 && mayRead && r.failure == nil && !r.pending() {
-			s.p.startJobRead(s.c, source, s.c.spans(source, s.now), s.lacks[source])
+			s.p.reader.startJobRead(s.c, source, s.c.spans(source, s.now), s.lacks[source])
 		}
 		waits = waits || r.pending()
 	}

@@ -24,9 +24,9 @@ func (poll *Poll) Once() { poll.once = true }
 
 func (poll *Poll) read() {
 	growStack(0)
-	poll.err = poll.plan.read()
+	poll.err = poll.plan.reader.read()
 	if poll.disk.CompareAndSwap(diskReads, diskIdle) {
-		poll.plan.onWake()
+		poll.plan.wait.onWake()
 		return
 	}
 	poll.end()
@@ -56,8 +56,8 @@ func (poll *Poll) Empty() *PopResult {
 
 func (poll *Poll) end() {
 	poll.plan.svc.engine.Locked(poll.plan.finish)
-	poll.plan.lookup.Release()
-	poll.plan.meter.Share.Release() // a read may have outlasted its connection
+	poll.plan.reader.lookup.Release()
+	poll.plan.memory.meter.Share.Release() // a read may have outlasted its connection
 }
 
 // The states of a poll's reading goroutine.
@@ -73,8 +73,8 @@ func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.onWake = onWake
-	svc.engine.Locked(p.start)
+	p.wait.onWake = onWake
+	svc.engine.Locked(p.wait.start)
 	return &Poll{plan: p}, nil
 }
 
@@ -98,7 +98,7 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 		}
 	})
 	if p.handedOver {
-		p.lookup.Release()
+		p.reader.lookup.Release()
 		return nil, true, engine.ErrMustWait
 	}
 	switch s {
@@ -109,7 +109,7 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 		go poll.read()
 		return nil, false, nil
 	}
-	p.lookup.Release()
+	p.reader.lookup.Release()
 	if p.failed != nil {
 		return nil, true, p.failed
 	}

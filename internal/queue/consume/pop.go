@@ -3,7 +3,6 @@ package consume
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"queend"
@@ -24,58 +23,38 @@ const defaultPopBatch = 200
 // the size of the ack that follows.
 const MaxPopBatch = 100_000
 
-// popPlan is one pop in progress. Each attempt runs under the state lock, and ends with a result,
-// a disk read or parking. Every exit must call finish.
+// popPlan is one pop in progress. It knows what the request names and what it has got, and runs the attempts. Each
+// attempt holds the state lock, and ends with a result, a disk read or parking. Every exit must call finish.
+//
+// Its parts do the work. They are fields, so that a pop is one allocation, and each points back to the plan, which
+// therefore must not be copied. One goroutine at a time uses a plan and its parts.
 type popPlan struct {
 	svc    *Service
 	ctx    context.Context
 	req    *PopRequest
 	filter *where.Filter // of req, or nil
-	lookup *store.IDLookup
-	meter  store.Meter
-	lack   memoryLack
-	cold   *coldReads // nil until it meets offloaded messages
 
-	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
-	unwatch func()
-	onWake  func() // set only for a Poll
+	// What the request means in the present state. Each attempt checks it again.
+	group  *state.Group
+	label  *state.Label       // in place of group, for a pop that discovers its queues
+	pinned []*state.Partition // that a pinned pop claims from: one, or the priorities of a pool
+	worker *delivery.Worker
+	limits popLimits
 
-	awaited awaitedJobs
+	wait     popWait
+	picker   popPicker
+	reader   popReader
+	memory   popMemory
+	claim    popClaim
+	ordered  orderedClaim
+	parallel parallelClaim
 
+	reading    bool // the candidates are kept from the last attempt, because some wait for a read or for memory
 	handedOver bool // a Poll has given up, and its caller will repeat the pop
 
-	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
-	yielded   bool            // the pop has waited for such a read, for memory or for a thaw
-
-	worker       *delivery.Worker
-	waiter       *delivery.Waiter
-	deadline     int64 // when the pop stops waiting, in microseconds
-	startedAt    int64 // when the pop began; minPopWaitTime counts from then
-	slept        bool  // the pop has waited for messages, so it does not also wait for a full batch (R52)
-	filling      bool  // the pop has begun to wait for a full batch
-	fillEnd      int64 // when that wait ends
-	group        *state.Group
-	pinned       []*state.Partition // that a pinned pop claims from: one, or the priorities of a pool
-	heldBack     []*state.Partition // those of them that it has found undecryptable since it last parked
-	label        *state.Label
-	queueTurn    delivery.QueueTurn // of the label's group that collect has reached
-	limits       popLimits
-	picked       []*candidate
-	spare        *candidate   // an unused candidate, for reuse
-	unswept      *state.Group // a group whose ready queue a sweep is still filling, or nil
-	reading      bool         // some of picked wait for a read from disk, or for memory
-	rounds       int          // calls of requestMoreReads so far, up to maxRounds
-	failed       error        // a rejection, or the result of damageError
-	cursorMoved  bool         // a cursor moved, or a priority fell, without a delivery: try again
-	filed        bool         // messages have become dead letters or were redriven since the last read
-	passingSince int64        // when it began to pass unmatched messages, or to wait for a pop that does; 0 after parking
-	refills      int          // calls of refill that have collected, since it last parked
-	refillEnd    int64        // the deadline for refilling the batch
-	examined     int          // ready queue entries that this attempt has examined, up to MaxExamined
-	opened       int          // new jobs that the claim has leased so far
-	leaseEnd     int64        // the earliest end of the lease on a claimed partition, or 0
-	lsn          queend.LSN
-	result       PopResult
+	result PopResult
+	failed error      // a rejection, or the result of damageError
+	lsn    queend.LSN // the result may be sent once the log is durable up to here
 }
 
 type popLimits struct {
@@ -89,7 +68,7 @@ type step uint8
 const (
 	_        step = iota
 	stepDone      // the result is final
-	stepRead      // release the lock and call read
+	stepRead      // release the lock and call popReader.read
 	stepPark      // wait for a wake-up
 )
 
@@ -100,7 +79,7 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 	if err != nil {
 		return nil, err
 	}
-	defer p.lookup.Release()
+	defer p.reader.lookup.Release()
 	if res, err := p.repeatReceive(); res != nil || err != nil {
 		return res, err
 	}
@@ -123,7 +102,7 @@ func (p *popPlan) await() error {
 	switch {
 	case err == engine.ErrRetired && len(p.result.Messages) == 0:
 		return engine.ErrNotLeader // so that the pop moves to the next leader
-	case err == nil && p.svc.engine.Outlasted(p.leaseEnd):
+	case err == nil && p.svc.engine.Outlasted(p.claim.leaseEnd):
 		return engine.ErrLeaseOutlasted
 	}
 	return err
@@ -142,10 +121,15 @@ func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, 
 	if err != nil {
 		return nil, err
 	}
-	return &popPlan{
-		svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), meter: meterOf(ctx, req),
-		unwatch: func() {},
-	}, nil
+	p := &popPlan{svc: svc, ctx: ctx, req: req, filter: filter}
+	p.wait = popWait{pop: p, svc: svc, req: req, unwatch: func() {}}
+	p.picker = popPicker{pop: p, svc: svc, req: req}
+	p.reader = popReader{pop: p, svc: svc, req: req, lookup: svc.store.NewLookup()}
+	p.memory = popMemory{pop: p, svc: svc, meter: meterOf(ctx, req)}
+	p.claim = popClaim{pop: p, svc: svc, req: req}
+	p.ordered = orderedClaim{pop: p, svc: svc, req: req, claim: &p.claim}
+	p.parallel = parallelClaim{pop: p, svc: svc, req: req, claim: &p.claim}
+	return p, nil
 }
 
 func checkPop(r *PopRequest) error {
@@ -176,17 +160,17 @@ func checkPop(r *PopRequest) error {
 // run repeats attempts until the pop has its result.
 func (p *popPlan) run() error {
 	defer p.svc.engine.Locked(p.finish)
-	defer func() { p.unwatch() }()
-	p.svc.engine.Locked(p.start)
+	defer func() { p.wait.unwatch() }()
+	p.svc.engine.Locked(p.wait.start)
 	var s step
 	err := p.svc.engine.Plan(func() bool {
 		s = p.attempt()
 		return s == stepDone
 	}, func() error {
 		if s == stepRead {
-			return p.read()
+			return p.reader.read()
 		}
-		return p.wait()
+		return p.wait.block()
 	})
 	if err == errClientGone {
 		return nil
@@ -194,77 +178,28 @@ func (p *popPlan) run() error {
 	return cmp.Or(err, p.failed)
 }
 
-var errClientGone = errors.New("the client is gone")
-
-// wait blocks until the parked pop is woken.
-func (p *popPlan) wait() error {
-	p.watch()
-	select {
-	case <-p.waiter.Signal:
-		return nil
-	case <-p.hangup:
-	case <-p.ctx.Done():
-	}
-	if !p.slept { // it has waited for a full batch, and leaves messages behind
-		p.result.Empty = EmptyNothing
-	}
-	return errClientGone
-}
-
-func (p *popPlan) watch() {
-	if p.req.Watch != nil && p.hangup == nil {
-		p.hangup, p.unwatch = p.req.Watch()
-	}
-}
-
-// start sets the pop's deadline and waiter.
-func (p *popPlan) start() {
-	now := p.svc.engine.Now()
-	p.startedAt = now
-	p.result.Group = p.req.Group
-	p.deadline = now
-	if !p.req.Wait {
-		return
-	}
-	timeout := p.req.TimeoutMS
-	if timeout <= 0 {
-		timeout = p.svc.engine.Config.DefaultTimeoutMS
-	}
-	timeout = min(timeout, state.MaxPopTimeoutMS)
-	if timeout > 2*p.svc.engine.Config.ReplyMarginMS && p.req.Receive == nil {
-		timeout -= p.svc.engine.Config.ReplyMarginMS
-	}
-	p.deadline = now + timeout*state.Millisecond
-	if p.onWake != nil {
-		p.waiter = p.svc.delivery.AddWaiter(p.deadline)
-		p.waiter.OnWake = p.onWake
-		return
-	}
-	p.waiter = p.svc.delivery.NewWaiter(p.deadline)
-}
-
 // finish returns the candidates and removes the waiter, which passes on an unused wake-up.
 func (p *popPlan) finish() {
-	p.forgetAwaitedJobs()
-	p.returnCandidates()
-	if p.filling {
-		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.engine.Now(), p.fillEnd) - p.startedAt))
+	p.memory.forgetAwaitedJobs()
+	p.picker.returnCandidates()
+	if p.wait.filling {
+		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.engine.Now(), p.wait.fillEnd) - p.wait.startedAt))
 	}
-	if p.waiter != nil {
-		p.svc.delivery.RemoveWaiter(p.waiter)
+	if p.wait.waiter != nil {
+		p.svc.delivery.RemoveWaiter(p.wait.waiter)
 	}
 }
 
 // attempt claims messages, or says what the pop must wait for. The caller holds the lock.
 func (p *popPlan) attempt() step {
 	svc := p.svc
-	defer svc.delivery.PassFurther(p.waiter)
+	defer svc.delivery.PassFurther(p.wait.waiter)
 	svc.engine.CatchUp()
-	p.forgetAwaitedJobs()
-	p.examined = 0
+	p.memory.forgetAwaitedJobs()
+	p.picker.examined = 0
 	p.lsn = svc.engine.Log.Last()
 	if svc.state.PopMaintenance {
-		return p.paused()
+		return p.wait.paused()
 	}
 	p.failed = p.resolve()
 	if p.failed == nil && svc.engine.Memory.HasDeadGrowth() {
@@ -275,8 +210,8 @@ func (p *popPlan) attempt() step {
 	}
 	p.notePoll()
 	p.lsn = svc.engine.Log.Last()
-	if p.clientGone() {
-		if p.cold != nil && p.cold.troubled() { // its deadline may have passed, and an empty result would be wrong
+	if p.wait.clientGone() {
+		if p.reader.cold != nil && p.reader.cold.troubled() { // its deadline may have passed, and an empty result would be wrong
 			p.failed = store.ErrUnavailable
 		}
 		p.result.Empty = EmptyNothing
@@ -284,24 +219,24 @@ func (p *popPlan) attempt() step {
 	}
 	if !p.reading {
 		p.limits = p.resolveLimits()
-		if p.fillWaits() {
-			return p.park()
+		if p.wait.fillWaits() {
+			return p.wait.park()
 		}
 	}
 	if s := p.take(); s != stepPark {
 		return s
 	}
-	if p.unswept = p.unsweptGroup(); p.unswept != nil || p.examined >= MaxExamined {
+	if p.reader.unswept = p.reader.unsweptGroup(); p.reader.unswept != nil || p.picker.examined >= MaxExamined {
 		return stepRead
 	}
-	if p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < p.deadline {
-		p.slept = true
-		return p.park()
+	if p.req.Wait && !p.wait.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < p.wait.deadline {
+		p.wait.slept = true
+		return p.wait.park()
 	}
-	if !p.req.Wait && !p.stopsExamining() {
-		if p.otherRead = p.nextOtherRead(); p.otherRead != nil {
-			p.meter.Share.Release() // the other pop may be waiting for this memory
-			p.yielded = true
+	if !p.req.Wait && !p.wait.stopsExamining() {
+		if p.reader.otherRead = p.reader.nextOtherRead(); p.reader.otherRead != nil {
+			p.memory.meter.Share.Release() // the other pop may be waiting for this memory
+			p.wait.yielded = true
 			return stepRead
 		}
 	}
@@ -315,7 +250,7 @@ func (p *popPlan) attempt() step {
 
 func (p *popPlan) whyEmpty() EmptyReason {
 	switch {
-	case p.stopsExamining():
+	case p.wait.stopsExamining():
 		return EmptyTimeout
 	case p.limited():
 		return EmptyLimited
@@ -342,74 +277,38 @@ func (p *popPlan) crowded() bool {
 	return takesJobs && slices.ContainsFunc(p.groups(), p.svc.delivery.IsCrowded)
 }
 
-// PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an
-// empty response, and would spin without it.
-const PausedHold = state.Second
-
-// paused is attempt during pop maintenance (R121). A held pop is in no wait list: its timer or the
-// end of maintenance wakes it.
-func (p *popPlan) paused() step {
-	svc := p.svc
-	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < end {
-		p.returnCandidates()
-		p.meter.Share.Release()
-		p.reading, p.slept = false, true
-		if p.waiter.Parked != nil {
-			p.waiter.Parked.Remove(p.waiter)
-		}
-		svc.delivery.PassWake(p.waiter)
-		svc.delivery.WakeAt(p.waiter, end)
-		return stepPark
-	}
-	p.result.Empty = EmptyPaused
-	p.result.Conflation = p.req.Conflation
-	return stepDone
-}
-
 // take collects and claims until it has messages, needs the disk, or has found the ready queues
 // empty in the current hold of the lock.
 func (p *popPlan) take() step {
 	for {
 		fresh := !p.reading
 		if fresh {
-			p.meter.Share.Restart()
-			p.collect(p.limits.batch)
-			p.prepareGrown()
+			p.memory.meter.Share.Restart()
+			p.picker.collect(p.limits.batch)
+			p.picker.prepareGrown()
 		} else {
-			p.requestMoreReads()
-			p.refill()
+			p.picker.requestMoreReads()
+			p.picker.refill()
 		}
 		p.reading = false
-		if !p.needsDisk() && p.claim() {
+		if !p.reader.needsDisk() && p.claim.run() {
 			return stepDone
 		}
-		if p.lookup.AwaitsThaw() {
-			p.keepWhatIsFrozen()
+		if p.reader.lookup.AwaitsThaw() {
+			p.picker.keepWhatIsFrozen()
 		}
-		if p.needsDisk() || p.needsMemory() {
-			p.keepWhatLacksMemory()
+		if p.reader.needsDisk() || p.memory.isLacking() {
+			p.picker.keepWhatLacksMemory()
 			p.reading = true
-			p.countReads()
+			p.reader.countReads()
 			return stepRead
 		}
-		p.returnCandidates()
-		if fresh && !p.cursorMoved {
+		p.picker.returnCandidates()
+		if fresh && !p.claim.cursorMoved {
 			return stepPark
 		}
-		p.cursorMoved = false
+		p.claim.cursorMoved = false
 	}
-}
-
-// clientGone reports whether the client has stopped waiting (R11).
-func (p *popPlan) clientGone() bool {
-	select {
-	case <-p.hangup:
-		return true
-	case <-p.ctx.Done():
-		return true
-	default:
-	}
-	return (p.slept || p.filling || p.yielded) && p.req.StillThere != nil && !p.req.StillThere()
 }
 
 // resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
@@ -433,31 +332,6 @@ func (p *popPlan) resolve() (err error) {
 	p.result.Conflation = p.group.Conflation
 	p.result.Conflict = p.req.Conflation && !p.group.Conflation
 	return nil
-}
-
-// park adds the pop to its wait list. It runs in the same hold of the lock as the search, so no
-// wake-up is lost.
-func (p *popPlan) park() step {
-	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
-	p.waiter.Room = min(p.limits.batch, p.limits.partitions)
-	p.passingSince, p.refills, p.heldBack = 0, 0, nil
-	p.meter.Share.Release()
-	p.svc.delivery.PassWake(p.waiter)
-	p.svc.delivery.ArmWaiter(p.waiter)
-	switch {
-	case p.waiter.Parked != nil:
-	case p.label != nil:
-		delivery.OfLabel(p.label).Waiters.Add(p.waiter)
-	case p.req.Pinned:
-		name, _ := p.group.Queue.Options.PinnedName(p.req.Partition)
-		delivery.PinnedWaiters(p.group, name).Add(p.waiter)
-	default:
-		delivery.Of(p.group).Waiters.Add(p.waiter)
-	}
-	for _, part := range p.pinned {
-		delivery.WatchPinned(part, p.group)
-	}
-	return stepPark
 }
 
 // resolveLimits chooses the batch size and the number of partitions (S4, R71, R78, P5).
@@ -498,20 +372,6 @@ func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int 
 		return min(left, p.req.PerPartition)
 	}
 	return left
-}
-
-// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
-// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
-func (p *popPlan) unsweptGroup() *state.Group {
-	if !p.svc.engine.Sweeps.Any() || p.req.Pinned {
-		return nil
-	}
-	for _, g := range p.groups() {
-		if p.svc.engine.Sweeps.Has(g) {
-			return g
-		}
-	}
-	return nil
 }
 
 // groups returns the groups that the pop claims for: one, or all of its label.

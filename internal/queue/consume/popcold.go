@@ -34,39 +34,39 @@ func (r *coldReads) mayPostpone() bool {
 }
 
 // patienceFor returns the patience for a read on behalf of a candidate with offloaded messages.
-func (p *popPlan) patienceFor(c *candidate, hasRead bool) *store.Patience {
-	if p.cold == nil {
-		p.cold = &coldReads{postponed: map[queend.PartitionID]bool{}}
-		p.cold.patience = store.Patience{Context: p.ctx, MaxFetches: maxPopFetches}
+func (rd *popReader) patienceFor(c *candidate, hasRead bool) *store.Patience {
+	if rd.cold == nil {
+		rd.cold = &coldReads{postponed: map[queend.PartitionID]bool{}}
+		rd.cold.patience = store.Patience{Context: rd.pop.ctx, MaxFetches: maxPopFetches}
 	}
-	patience := &p.cold.patience
+	patience := &rd.cold.patience
 	hasMessages := func(other *candidate) bool { return len(other.msgs)+len(other.read.loaded) > 0 }
-	patience.HasMessages = hasRead || slices.ContainsFunc(p.picked, hasMessages)
-	secondChance := p.cold.postponed[c.partition.ID] && !patience.HasMessages && !p.cold.failed
-	patience.Hurried = !p.req.Pinned && !secondChance
+	patience.HasMessages = hasRead || slices.ContainsFunc(rd.pop.picker.picked, hasMessages)
+	secondChance := rd.cold.postponed[c.partition.ID] && !patience.HasMessages && !rd.cold.failed
+	patience.Hurried = !rd.req.Pinned && !secondChance
 	return patience
 }
 
 // loadLookups loads what the candidates need besides their messages. A failure of the bucket affects only the cold ones.
-func (p *popPlan) loadLookups() error {
-	first := slices.IndexFunc(p.picked, func(c *candidate) bool { return c.cold })
+func (rd *popReader) loadLookups() error {
+	first := slices.IndexFunc(rd.pop.picker.picked, func(c *candidate) bool { return c.cold })
 	if first >= 0 {
-		p.lookup.Patience = p.patienceFor(p.picked[first], false)
+		rd.lookup.Patience = rd.patienceFor(rd.pop.picker.picked[first], false)
 	}
-	err := p.lookup.Load()
-	if first < 0 || p.req.Pinned || !store.IsBucketFailure(err) {
+	err := rd.lookup.Load()
+	if first < 0 || rd.req.Pinned || !store.IsBucketFailure(err) {
 		return err
 	}
-	p.lookup.Release()
+	rd.lookup.Release()
 	unaffected := func(c *candidate) bool { return !c.cold || c.postponed || c.damage != nil }
-	waiting := slices.DeleteFunc(slices.Clone(p.picked), unaffected)
+	waiting := slices.DeleteFunc(slices.Clone(rd.pop.picker.picked), unaffected)
 	hasRead := func(c *candidate) bool { return c.read.view != nil || len(c.msgs) > 0 }
 	if likely := slices.DeleteFunc(slices.Clone(waiting), hasRead); len(likely) > 0 && errors.Is(err, store.ErrUnavailable) {
 		waiting = likely // the others rarely need a lookup again
 	}
 	for i, c := range waiting {
 		if len(waiting) == 1 || errors.Is(err, store.ErrUnavailable) {
-			p.putAside(c, err)
+			rd.putAside(c, err)
 		} else if i > 0 { // the lost object may be that of any, so the first tries again alone
 			c.read.loaded, c.postponed = []segment.Message{}, true
 		}
@@ -97,9 +97,9 @@ func (p *popPlan) isOver(err error) bool {
 }
 
 // putAside gives up a candidate that could not be read, so that the other partitions are still served.
-func (p *popPlan) putAside(c *candidate, err error) {
+func (rd *popReader) putAside(c *candidate, err error) {
 	c.read.loaded = []segment.Message{}
-	switch r := p.cold; {
+	switch r := rd.cold; {
 	case r == nil || !errors.Is(err, store.ErrUnavailable):
 		c.damage = err
 	case errors.Is(err, store.ErrNotFetched) && r.mayPostpone():

@@ -8,23 +8,23 @@ import (
 
 // fillWaits reports whether the pop should wait for its batch to fill (R52). A pop that was woken
 // from an empty queue is served at once.
-func (p *popPlan) fillWaits() bool {
-	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.Expired || p.svc.delivery.Closing {
+func (w *popWait) fillWaits() bool {
+	if !w.req.Wait || w.pop.group == nil || w.pop.limits.batch <= 1 || w.slept || w.waiter.Expired || w.svc.delivery.Closing {
 		return false
 	}
-	m := p.group.Queue.Options.MinPopWaitTime * state.Millisecond
-	now := p.svc.engine.Now()
-	if m <= 0 || now >= p.startedAt+m || now >= p.deadline {
+	m := w.pop.group.Queue.Options.MinPopWaitTime * state.Millisecond
+	now := w.svc.engine.Now()
+	if m <= 0 || now >= w.startedAt+m || now >= w.deadline {
 		return false
 	}
-	estimate := p.estimate()
-	if estimate == 0 || estimate >= int64(p.limits.batch) {
+	estimate := w.estimate()
+	if estimate == 0 || estimate >= int64(w.pop.limits.batch) {
 		return false
 	}
-	if !p.filling {
-		p.filling, p.fillEnd = true, min(p.startedAt+m, p.deadline)
-		p.svc.traffic.Meters.FillWaits.Add(1)
-		p.svc.delivery.WakeAt(p.waiter, p.fillEnd)
+	if !w.filling {
+		w.filling, w.fillEnd = true, min(w.startedAt+m, w.deadline)
+		w.svc.traffic.Meters.FillWaits.Add(1)
+		w.svc.delivery.WakeAt(w.waiter, w.fillEnd)
 	}
 	return true
 }
@@ -40,36 +40,36 @@ func visibleEnd(p *state.Partition, at int64) queend.Offset {
 
 // estimate counts messages that look ready to this pop. If perPartition keeps the pop from getting any
 // more, the batch counts as full, because waiting would gain nothing.
-func (p *popPlan) estimate() int64 {
+func (w *popWait) estimate() int64 {
 	var n int64
 	examined, seen, full := 0, 0, 0
 	count := func(part *state.Partition) (more bool) {
-		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.engine.Now()); status == delivery.Ready {
+		if status, _ := w.svc.delivery.ReadinessOf(part, w.pop.group, w.svc.engine.Now()); status == delivery.Ready {
 			if !part.HoldsJobs() {
 				seen++
 			}
 			examined++
-			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
-				end := visibleEnd(part, p.svc.engine.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-				ready, most := int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.group, p.limits.batch))
+			if pos, exact := delivery.PositionOf(nil, w.pop.group, part); exact {
+				end := visibleEnd(part, w.svc.engine.Now()-part.Queue.Options.DelayedProcessing*state.Second)
+				ready, most := int64(max(end-pos.Next, 0)), int64(w.pop.mostFrom(part, w.pop.group, w.pop.limits.batch))
 				if pos.Cursor.Parallel(part) {
-					ready = max(pos.MostDeliverable(p.group, part)-int64(part.End-end), 0)
+					ready = max(pos.MostDeliverable(w.pop.group, part)-int64(part.End-end), 0)
 				}
 				if n += min(ready, most); ready >= most {
 					full++
 				}
 			}
 		}
-		return examined < maxJobPartitions && seen < p.limits.partitions && n < int64(p.limits.batch)
+		return examined < maxJobPartitions && seen < w.pop.limits.partitions && n < int64(w.pop.limits.batch)
 	}
-	if !p.req.Pinned {
-		p.svc.delivery.EachReady(p.group, count)
+	if !w.req.Pinned {
+		w.svc.delivery.EachReady(w.pop.group, count)
 	}
-	for _, part := range p.pinned {
+	for _, part := range w.pop.pinned {
 		count(part)
 	}
-	if full >= p.limits.partitions {
-		return int64(p.limits.batch)
+	if full >= w.pop.limits.partitions {
+		return int64(w.pop.limits.batch)
 	}
 	return n
 }

@@ -11,6 +11,20 @@ import (
 	"queend/segment"
 )
 
+// popReader is the part of a pop that gets messages from the disk and the bucket. An attempt only starts reads, under
+// the lock. They run in read, without it, and the next attempt finds their results in the candidates.
+type popReader struct {
+	pop *popPlan
+	svc *Service
+	req *PopRequest
+
+	lookup *store.IDLookup // the offsets, times and thaws that the candidates need besides their messages
+	cold   *coldReads      // nil until the pop meets offloaded messages
+
+	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
+	unswept   *state.Group    // a group whose ready queue a sweep is still filling, or nil
+}
+
 // reading is a candidate's pending or finished read, which happens outside the lock.
 type reading struct {
 	view      *store.View
@@ -64,8 +78,48 @@ func (r *reading) end(g *state.Group) {
 	*r = reading{}
 }
 
-func (p *popPlan) needsDisk() bool {
-	return p.lookup.Pending() || slices.ContainsFunc(p.picked, (*candidate).awaitsRead)
+// fetch fills msgs from the tail or from an earlier read. If neither has them, it starts a read and returns false.
+func (rd *popReader) fetch(c *candidate, want int, maxBytes int64) bool {
+	switch {
+	case c.partition.InTail(c.from):
+		same := want > 0 && len(c.fromTail) == want && c.fromTail[0].Offset == c.from
+		if !same || payloadBytes(c.fromTail) > maxBytes {
+			c.fromTail = readFromTail(c.partition, c.from, want, maxBytes)
+		}
+		c.msgs = c.fromTail
+	case c.read.covers(c, want):
+		c.msgs = c.read.first(want)
+	default:
+		c.read.start(c, want, rd.svc.store.View(c.partition, c.from, int64(want)))
+		return false
+	}
+	return true
+}
+
+// readFromTail decodes up to limit messages and maxBytes of payload, but at least one.
+func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes int64) []segment.Message {
+	msgs := make([]segment.Message, 0, limit)
+	for m := range p.CurrentTail().Messages(from) {
+		maxBytes -= int64(len(m.Payload))
+		if len(msgs) == limit || maxBytes < 0 && len(msgs) > 0 {
+			break
+		}
+		msgs = append(msgs, m)
+	}
+	return msgs
+}
+
+// waitsForThaw reports whether a queue is frozen, or the one to which a receive may redrive its messages.
+func (rd *popReader) waitsForThaw(q *state.Queue) bool {
+	r := rd.req.Receive
+	forRedrive := r != nil && rd.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo})
+	waits := forRedrive || rd.lookup.WaitsFor(q.QueueKey)
+	rd.pop.wait.yielded = rd.pop.wait.yielded || waits
+	return waits
+}
+
+func (rd *popReader) needsDisk() bool {
+	return rd.lookup.Pending() || slices.ContainsFunc(rd.pop.picker.picked, (*candidate).awaitsRead)
 }
 
 func (c *candidate) awaitsRead() bool {
@@ -78,33 +132,33 @@ func (c *candidate) awaitsRead() bool {
 // lease, so the messages behind its batch stay deliverable, and no other pop may report that there
 // are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several,
 // and may fail to read from the bucket or find no match.
-func (p *popPlan) countReads() {
-	for _, c := range p.picked {
-		mayLeaveSome := p.req.AutoAck || len(p.picked) > 1 || c.cold || c.read.filtering != nil || c.jobs != nil
-		if mayLeaveSome && !p.req.Pinned && !c.read.counted {
+func (rd *popReader) countReads() {
+	for _, c := range rd.pop.picker.picked {
+		mayLeaveSome := rd.req.AutoAck || len(rd.pop.picker.picked) > 1 || c.cold || c.read.filtering != nil || c.jobs != nil
+		if mayLeaveSome && !rd.req.Pinned && !c.read.counted {
 			c.read.counted = true
 			delivery.Of(c.group).Reads.Begin()
 		}
-		jobsLackMemory := c.jobs != nil && c == p.lack.candidate
+		jobsLackMemory := c.jobs != nil && c == rd.pop.memory.lack.candidate
 		if jobsLackMemory {
-			p.countAwaitedJobs(c)
+			rd.pop.memory.countAwaitedJobs(c)
 		}
 		if c.jobs.pending() || jobsLackMemory {
-			p.shareReads(c)
+			rd.shareReads(c)
 		}
 	}
 }
 
 // nextOtherRead returns a channel that is closed when a counted read of the pop's groups ends, or nil if
 // there is none. Waiting for it, unlike reading the same messages, cannot starve the pop that began first.
-func (p *popPlan) nextOtherRead() <-chan struct{} {
-	if p.req.Pinned { // a pinned pop does not use the ready queue, so it misses nothing
+func (rd *popReader) nextOtherRead() <-chan struct{} {
+	if rd.req.Pinned { // a pinned pop does not use the ready queue, so it misses nothing
 		return nil
 	}
-	for _, g := range p.groups() {
+	for _, g := range rd.pop.groups() {
 		if ended := delivery.Of(g).Reads.NextEnd(); ended != nil {
 			if g.Filter != nil { // the other pop may go from one read to the next for as long as nothing matches (G8)
-				p.passingSince = cmp.Or(p.passingSince, p.svc.engine.Now())
+				rd.pop.wait.passingSince = cmp.Or(rd.pop.wait.passingSince, rd.svc.engine.Now())
 			}
 			return ended
 		}
@@ -112,64 +166,78 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 	return nil
 }
 
-// read does the work that the last attempt asked for. The caller does not hold the lock.
-func (p *popPlan) read() error {
-	if g := p.unswept; g != nil {
-		p.unswept = nil
-		p.svc.engine.Locked(func() { p.svc.engine.Sweeps.Continue(g) })
+// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
+// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
+func (rd *popReader) unsweptGroup() *state.Group {
+	if !rd.svc.engine.Sweeps.Any() || rd.req.Pinned {
+		return nil
 	}
-	if ended := p.otherRead; ended != nil {
-		p.otherRead = nil
-		select {
-		case <-ended:
-		case <-p.ctx.Done():
+	for _, g := range rd.pop.groups() {
+		if rd.svc.engine.Sweeps.Has(g) {
+			return g
 		}
 	}
-	defer func() { p.yielded = p.yielded || p.meter.Share.Waited() }()
-	if err := p.awaitMemory(); err != nil {
+	return nil
+}
+
+// read does the work that the last attempt asked for. The caller does not hold the lock.
+func (rd *popReader) read() error {
+	if g := rd.unswept; g != nil {
+		rd.unswept = nil
+		rd.svc.engine.Locked(func() { rd.svc.engine.Sweeps.Continue(g) })
+	}
+	if ended := rd.otherRead; ended != nil {
+		rd.otherRead = nil
+		select {
+		case <-ended:
+		case <-rd.pop.ctx.Done():
+		}
+	}
+	defer func() { rd.pop.wait.yielded = rd.pop.wait.yielded || rd.pop.memory.meter.Share.Waited() }()
+	if err := rd.pop.memory.await(); err != nil {
 		return err
 	}
-	if err := p.awaitRoom(); err != nil {
+	if err := rd.pop.claim.awaitRoom(); err != nil {
 		return err
 	}
-	if err := p.loadLookups(); err != nil {
-		return p.noteDamage(err)
+	if err := rd.loadLookups(); err != nil {
+		return rd.noteDamage(err)
 	}
-	return p.readCandidates()
+	return rd.readCandidates()
 }
 
 // readCandidates does the reads that the candidates have started, within the size of one response.
-func (p *popPlan) readCandidates() error {
-	bytes, other := p.svc.engine.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+func (rd *popReader) readCandidates() error {
+	bytes, other := rd.svc.engine.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	hasRead := false
-	for _, c := range p.picked {
+	for _, c := range rd.pop.picker.picked {
 		if !c.awaitsRead() {
 			continue
 		}
-		if hasRead && !p.mayReadFurther() {
+		if hasRead && !rd.pop.memory.mayReadFurther() {
 			c.read.loaded, c.postponed = []segment.Message{}, true
 			continue
 		}
 		if c.jobs != nil {
-			n, err := p.readJobs(c, bytes)
+			n, err := rd.readJobs(c, bytes)
 			if err != nil {
 				return err
 			}
 			bytes, hasRead = bytes-n, hasRead || n > 0
 			continue
 		}
-		c.read.view.OtherBudget, c.read.view.Meter = other, p.meter
+		c.read.view.OtherBudget, c.read.view.Meter = other, rd.pop.memory.meter
 		if c.cold {
-			c.read.view.Patience = p.patienceFor(c, false)
+			c.read.view.Patience = rd.patienceFor(c, false)
 		}
-		msgs, err := p.readFromBookmark(c, max(bytes, 0))
+		msgs, err := rd.readFromBookmark(c, max(bytes, 0))
 		other = c.read.view.OtherBudget
-		if isUnreadable(err) && !p.req.Pinned {
-			p.putAside(c, err)
+		if isUnreadable(err) && !rd.req.Pinned {
+			rd.putAside(c, err)
 			continue
 		}
 		if err != nil {
-			return p.noteDamage(err)
+			return rd.noteDamage(err)
 		}
 		c.read.loaded = msgs
 		bytes -= c.read.bytes()
@@ -182,18 +250,18 @@ func isUnreadable(err error) bool { return store.IsDamage(err) || store.IsBucket
 
 // readFromBookmark reads a candidate's messages, resuming where the previous pop stopped if that
 // position is still cached.
-func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment.Message, err error) {
+func (rd *popReader) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment.Message, err error) {
 	key := cursorKey{c.partition.ID, c.group.ID}
-	if at, known := p.svc.bookmarks.Take(key); known {
+	if at, known := rd.svc.bookmarks.Take(key); known {
 		c.read.view.Bookmark = at
 	}
 	if c.read.filtering != nil {
-		msgs, err = p.readMatching(c, maxBytes)
+		msgs, err = rd.readMatching(c, maxBytes)
 	} else {
 		msgs, err = c.read.view.Read(maxBytes)
 	}
 	if at := c.read.view.Bookmark; at.Inside() {
-		p.svc.bookmarks.Put(key, at, at.Size())
+		rd.svc.bookmarks.Put(key, at, at.Size())
 		c.read.view.Bookmark = &segment.Bookmark{}
 	}
 	c.read.view.Bookmark.Release() // or each candidate would keep a decoded block

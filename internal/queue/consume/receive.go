@@ -72,9 +72,9 @@ func endTimeouts(marks *state.Marks) *state.Marks {
 
 // isSpent reports whether a message of a candidate must be redriven. No message was received more often than one
 // before it, so the spent ones come first. During push maintenance no queue takes them, and they are delivered.
-func (p *popPlan) isSpent(c *candidate, m *segment.Message) bool {
-	r := p.req.Receive
-	redrives := r != nil && r.MaxReceives > 0 && !p.svc.state.Maintenance
+func (cl *popClaim) isSpent(c *candidate, m *segment.Message) bool {
+	r := cl.req.Receive
+	redrives := r != nil && r.MaxReceives > 0 && !cl.svc.state.Maintenance
 	return redrives && receivesOf(c.pos.Cursor, m.Offset) >= r.MaxReceives
 }
 
@@ -88,40 +88,40 @@ func receivesOf(cur *state.Cursor, off queend.Offset) int64 {
 
 // redrive ends a candidate whose first message is spent. Each spent message gets a record of its own, which
 // stores it elsewhere and moves the cursor (SQ42).
-func (p *popPlan) redrive(c *candidate) {
-	svc, msgs := p.svc, c.msgs
-	if end := slices.IndexFunc(msgs, func(m segment.Message) bool { return !p.isSpent(c, &m) }); end >= 0 {
+func (cl *popClaim) redrive(c *candidate) {
+	svc, msgs := cl.svc, c.msgs
+	if end := slices.IndexFunc(msgs, func(m segment.Message) bool { return !cl.isSpent(c, &m) }); end >= 0 {
 		msgs = msgs[:end]
 	}
 	for i := range msgs {
 		m, rec, cur := &msgs[i], svc.engine.Begin(), c.partition.Cursors.Find(c.group.ID)
 		receives := receivesOf(cur, m.Offset)
-		if err := p.pushRedriven(rec, c.partition, m, receives); err != nil {
+		if err := cl.pushRedriven(rec, c.partition, m, receives); err != nil {
 			text := "the dead-letter queue did not take the message: " + err.Error()
 			svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
 				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
 			})
 		} else {
-			text := fmt.Sprintf("moved to the dead-letter queue %q", p.req.Receive.RedriveTo)
+			text := fmt.Sprintf("moved to the dead-letter queue %q", cl.req.Receive.RedriveTo)
 			outcome.For(svc.engine, rec, c.group).Add(outcome.Entry{
 				Kind: outcome.Dropped, Job: outcome.JobAt(c.partition, m.Offset, m.TxnID),
 				Attempts: receives, Error: text,
 			})
 		}
 		state.PassOne(rec, c.partition, c.group, cur, m.Offset)
-		p.lsn = svc.engine.Commit(rec)
-		p.examine(m)
+		cl.pop.lsn = svc.engine.Commit(rec)
+		cl.pop.picker.examine(m)
 	}
 	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(msgs))
-	p.cursorMoved, p.filed = true, true
-	p.drop(c, 0)
+	cl.cursorMoved, cl.filed = true, true
+	cl.pop.picker.drop(c, 0)
 }
 
 // pushRedriven adds the push of a spent message to a record, or says why it cannot (SQ43).
-func (p *popPlan) pushRedriven(rec *state.Record, from *state.Partition, m *segment.Message, receives int64) error {
+func (cl *popClaim) pushRedriven(rec *state.Record, from *state.Partition, m *segment.Message, receives int64) error {
 	headers := m.Headers
-	if edit := p.req.Receive.Redriven; edit != nil {
+	if edit := cl.req.Receive.Redriven; edit != nil {
 		headers = edit(headers, receives)
 	}
-	return p.svc.producer.PlanCopy(rec, from, m, p.req.Receive.RedriveTo, headers)
+	return cl.svc.producer.PlanCopy(rec, from, m, cl.req.Receive.RedriveTo, headers)
 }

@@ -72,17 +72,17 @@ func (a *attempt) stillHolds(cur *state.Cursor, off queend.Offset, now int64) bo
 
 // noteReceive adds the row to the record of a claim. It leaves half of the key-value store to the deduplication ids,
 // without which no message could be sent.
-func (p *popPlan) noteReceive(rec *state.Record, lease queend.ID) {
-	s := p.svc.state
-	if !p.namesAttempt() || s.Rows.Bytes > p.svc.engine.Config.KVMaxBytes/2 {
+func (cl *popClaim) noteReceive(rec *state.Record, lease queend.ID) {
+	s := cl.svc.state
+	if !cl.pop.namesAttempt() || s.Rows.Bytes > cl.svc.engine.Config.KVMaxBytes/2 {
 		return
 	}
-	a := attempt{key: p.attemptKey(p.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease, end: p.leaseEnd}
-	for _, m := range p.result.Messages {
+	a := attempt{key: cl.pop.attemptKey(cl.pop.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease, end: cl.leaseEnd}
+	for _, m := range cl.pop.result.Messages {
 		a.places = append(a.places, state.Address{Partition: s.PartitionByUUID(m.PartitionUUID).ID, Offset: m.Offset})
 	}
 	a.addTo(rec, s)
-	p.result.attemptEnd = a.end
+	cl.pop.result.attemptEnd = a.end
 }
 
 // repeatReceive returns the messages of an earlier receive with the same Attempt, and begins their timeouts again.
@@ -105,9 +105,9 @@ func (p *popPlan) repeatReceive() (*PopResult, error) {
 	}
 	var memory int64
 	for _, m := range p.result.Messages {
-		memory += p.meter.Cost([]segment.Message{*m.Message})
+		memory += p.memory.meter.Cost([]segment.Message{*m.Message})
 	}
-	if err := cmp.Or(p.meter.Share.Take(memory), p.await()); err != nil {
+	if err := cmp.Or(p.memory.meter.Share.Take(memory), p.await()); err != nil {
 		return nil, err
 	}
 	p.decrypt()
@@ -136,7 +136,7 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 	if !ready || messages == nil {
 		return ready, nil
 	}
-	a.end = rec.Timestamp + p.leaseLength(q)
+	a.end = rec.Timestamp + p.claim.leaseLength(q)
 	for at, cur := range p.svc.liveCursors(rec.Timestamp, q.Tenant, a.lease) {
 		next := cur.Clone()
 		next.Inflight.LeaseUntil = a.end
@@ -145,7 +145,7 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 	a.addTo(rec, s)
 	p.lsn = p.svc.engine.Commit(rec)
 	if a.end > rec.Timestamp {
-		p.leaseEnd = a.end
+		p.claim.leaseEnd = a.end
 	}
 	p.result.Messages, p.result.LeaseID, p.result.Group = messages, a.lease, p.req.Group
 	return true, nil

@@ -46,12 +46,12 @@ func outlast(until, limit int64) int64 {
 }
 
 // limitRun is outlast for a lease that begins now. It also makes sure that TimeOut will look at the lease.
-func (p *popPlan) limitRun(q *state.Queue, now, until int64) int64 {
-	if q.Options.MaxRunSeconds <= 0 || p.req.Receive != nil {
+func (cl *popClaim) limitRun(q *state.Queue, now, until int64) int64 {
+	if q.Options.MaxRunSeconds <= 0 || cl.req.Receive != nil {
 		return until
 	}
-	p.result.MaxRunSeconds = min(cmp.Or(p.result.MaxRunSeconds, state.Never), q.Options.MaxRunSeconds)
+	cl.pop.result.MaxRunSeconds = min(cmp.Or(cl.pop.result.MaxRunSeconds, state.Never), q.Options.MaxRunSeconds)
 	limit := runLimit(q, now)
-	p.svc.Timeouts.checkAt(limit)
+	cl.svc.Timeouts.checkAt(limit)
 	return outlast(until, limit)
 }

@@ -13,10 +13,10 @@ import (
 const keyPause = 5 * state.Minute
 
 // decryptable returns how many of a candidate's messages come before the first that no key decrypts.
-func (p *popPlan) decryptable(c *candidate) int {
+func (oc *orderedClaim) decryptable(c *candidate) int {
 	encrypts := c.partition.Queue.Options.EncryptionEnabled
 	for i := range c.msgs {
-		if p.svc.engine.Undecryptable(encrypts, &c.msgs[i]) {
+		if oc.svc.engine.Undecryptable(encrypts, &c.msgs[i]) {
 			return i
 		}
 	}
@@ -24,12 +24,12 @@ func (p *popPlan) decryptable(c *candidate) int {
 }
 
 // holdBack is the verdict on a candidate whose next message no key decrypts.
-func (p *popPlan) holdBack(c *candidate, at queend.Offset) popVerdict {
+func (cl *popClaim) holdBack(c *candidate, at queend.Offset) popVerdict {
 	c.msgs = nil
-	markDamaged(c.group, c.partition, p.svc.engine.MessageKeyRefusal(c.partition.Queue.Name, c.partition.Name, at))
-	p.svc.delivery.Arm(c.partition, c.group, p.svc.engine.Now()+keyPause)
-	if p.req.Pinned { // it does not use the ready queue, and would read the message again and again
-		p.heldBack = append(p.heldBack, c.partition)
+	markDamaged(c.group, c.partition, cl.svc.engine.MessageKeyRefusal(c.partition.Queue.Name, c.partition.Name, at))
+	cl.svc.delivery.Arm(c.partition, c.group, cl.svc.engine.Now()+keyPause)
+	if cl.req.Pinned { // it does not use the ready queue, and would read the message again and again
+		cl.pop.picker.heldBack = append(cl.pop.picker.heldBack, c.partition)
 	}
 	return popVerdict{action: actionDrop}
 }

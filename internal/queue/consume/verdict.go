@@ -28,55 +28,18 @@ const (
 
 // prepare returns the verdict that follows from a candidate's own state, and leaves its messages in msgs. It moves no
 // cursor, so a pop calls it again after each read. maxBytes bounds the payloads, but one message is always allowed.
-func (p *popPlan) prepare(c *candidate, maxBytes int64) popVerdict {
+func (cl *popClaim) prepare(c *candidate, maxBytes int64) popVerdict {
 	c.msgs = nil
-	p.followDelivery(c)
-	switch a := p.locate(c); {
+	cl.followDelivery(c)
+	switch a := cl.locate(c); {
 	case a != actionDeliver:
 		return popVerdict{action: a}
 	case c.jobs != nil:
-		return p.prepareJobs(c, maxBytes)
+		return cl.pop.parallel.prepareJobs(c, maxBytes)
 	case c.pos.Cursor.Unconverted(c.partition):
 		return popVerdict{action: actionConvert}
 	}
-	return p.prepareOrdered(c, maxBytes)
-}
-
-func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
-	if end := c.partition.End; c.from >= end { // nothing is retained for the group (R9)
-		if c.pos.Committed < end-1 {
-			v.passTo = end
-		}
-		return v
-	}
-	if a := p.gather(c, maxBytes); a != actionDeliver {
-		return popVerdict{action: a}
-	}
-	c.msgs = p.visibleOnly(c)
-	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.state.HasCancels(c.partition) {
-		v.unwanted = p.splitUnwanted(c, p.svc.engine.Now())
-	}
-	next := c.from
-	if n := len(v.unwanted); n > 0 {
-		if !c.readsAhead && !c.group.Conflation {
-			c.readsAhead = true
-			return p.prepare(c, maxBytes)
-		}
-		next = v.unwanted[n-1].Offset + 1
-	}
-	if match := c.read.nextMatch(next); match > c.from {
-		v.passTo = match
-	}
-	if n := p.decryptable(c); n < len(c.msgs) {
-		if n == 0 && v.passTo == 0 {
-			return p.holdBack(c, c.msgs[0].Offset)
-		}
-		c.msgs = c.msgs[:n]
-	}
-	if len(c.msgs) > 0 {
-		v.action = actionDeliver
-	}
-	return v
+	return cl.pop.ordered.prepareOrdered(c, maxBytes)
 }
 
 // room is what a response can still take.
@@ -99,34 +62,34 @@ func (r *room) notePrecedence(c *candidate, v *popVerdict, now int64) {
 }
 
 // decide returns the final verdict, in which the limits of the pop may overrule that of prepare.
-func (p *popPlan) decide(c *candidate, left *room) popVerdict {
+func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 	full := left.batch <= 0 || left.partitions <= 0 || left.payloadBytes <= 0 || left.otherBytes <= 0
-	c.noRoom = full || !p.limit(c, left.batch)
+	c.noRoom = full || !cl.pop.picker.limit(c, left.batch)
 	crowdedOut := c.noRoom && c.reserved > 0
 	if c.postponed || crowdedOut {
 		return popVerdict{action: actionRequeue}
 	}
 	if c.noRoom { // passing takes no token, no place and no room in the batch (FL23)
 		c.max = 1
-	} else if p.jobsArePartitions() && c.partition.HoldsJobs() {
+	} else if cl.pop.jobsArePartitions() && c.partition.HoldsJobs() {
 		c.max = min(c.max, left.partitions)
 	}
-	v := p.prepare(c, left.payloadBytes)
+	v := cl.prepare(c, left.payloadBytes)
 	if leavesJobs := c.jobs != nil && c.jobs.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {
 		left.batch = 0 // the candidates after it may be less urgent (P4)
 	}
 	switch passesMany := len(v.unwanted) > 0 || v.passesJobs; {
-	case passesMany && p.examined >= MaxExamined: // this hold of the lock has done enough
+	case passesMany && cl.pop.picker.examined >= MaxExamined: // this hold of the lock has done enough
 		return popVerdict{action: actionRequeue}
 	case v.action != actionDeliver:
 	case c.noRoom:
 		v.action = actionRequeue
-	case p.isSpent(c, &c.msgs[0]): // a redrive delivers nothing, so it needs neither a turn nor memory
+	case cl.isSpent(c, &c.msgs[0]): // a redrive delivers nothing, so it needs neither a turn nor memory
 		v.action = actionRedrive
 	case c.taking.Overrated(c.pos.Cursor.Marks().Next(max(c.pos.Next, v.passTo))), left.precedence.Outranks(&c.taking):
 		v.action = actionRequeue
-		p.cursorMoved = true
-	case !p.afford(c): // this comes last, because it takes the memory
+		cl.cursorMoved = true
+	case !cl.pop.memory.afford(c): // this comes last, because it takes the memory
 		v.action = actionRequeue
 	}
 	return v

@@ -1,0 +1,146 @@
+package consume
+
+import (
+	"queend"
+	"queend/internal/inspect/traffic"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+)
+
+// orderedClaim is the part of a claim for ordered partitions. It delivers one batch from the cursor on, and leases the
+// whole partition for it. All that it changes is in the cursor, which it logs whole.
+type orderedClaim struct {
+	pop   *popPlan
+	svc   *Service
+	req   *PopRequest
+	claim *popClaim
+}
+
+func (oc *orderedClaim) movePast(rec *state.Record, c *candidate, last queend.Offset) {
+	cur := new(c.copyCursor()).Passed(last)
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
+	c.from = cur.Committed + 1
+	c.pos = delivery.Position{Cursor: cur, Committed: cur.Committed, Next: c.from}
+	oc.claim.cursorMoved = true
+	traffic.NoteChange(c.partition.Queue)
+}
+
+// lease plans the claim of an ordered candidate, and adds its messages to the result.
+func (oc *orderedClaim) lease(rec *state.Record, c *candidate, lease queend.ID) claimed {
+	cur := oc.claimedCursor(rec.Timestamp, c, lease)
+	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
+	rec.AddCursor(c.partition.ID, &cur)
+	from := new(deliveredFrom(c.partition))
+	from.Attempt, from.marks = 1, cur.Marks()
+	if !oc.req.AutoAck {
+		from.Attempt = int(cur.Inflight.Attempts)
+	}
+	for i := range c.msgs {
+		oc.pop.result.Messages = append(oc.pop.result.Messages, Delivered{&c.msgs[i], from})
+	}
+	delete(delivery.Of(c.group).Damaged, c.partition.ID)
+	if c.partition.Name == state.DefaultPartition && c.msgs[len(c.msgs)-1].Offset+1 < c.partition.End {
+		oc.pop.result.Serial = !c.partition.Queue.Options.Parallel
+	}
+	before := c.pos.Cursor.Within(c.partition.Start)
+	return claimed{partition: c.partition, group: c.group, before: before, messages: len(c.msgs)}
+}
+
+// copyCursor returns a deep copy of the candidate's stored or implied cursor, without the state of removed messages.
+func (c *candidate) copyCursor() state.Cursor {
+	cur := state.Cursor{Group: c.group.ID, Committed: c.pos.Committed}
+	if c.pos.Cursor != nil {
+		cur = *c.pos.Cursor.Within(c.partition.Start)
+		if cur.Inflight != nil {
+			cur.Inflight = new(*cur.Inflight)
+		}
+	}
+	return cur
+}
+
+// claimedCursor returns the cursor after the claim (R2, R7, R10).
+func (oc *orderedClaim) claimedCursor(now int64, c *candidate, lease queend.ID) state.Cursor {
+	cur := c.copyCursor()
+	cur.LastDelivery = now
+	last := c.msgs[len(c.msgs)-1].Offset
+	if c.read.filtering != nil {
+		cur = *cur.Clone()
+		cur.Inflight.Marks = c.markUnmatched()
+	}
+	if oc.req.AutoAck {
+		if cur.Inflight != nil {
+			return *cur.Passed(last)
+		}
+		cur.Committed = last
+		return cur
+	}
+	if cur.Inflight == nil {
+		cur = *cur.CloneInto(&oc.svc.claimedCursor)
+	}
+	inflight := cur.Inflight
+	oc.countAttempt(inflight, c, last)
+	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+oc.claim.leaseLength(c.partition.Queue), now
+	oc.claim.noteLeaseEnd(inflight.LeaseUntil, now)
+	inflight.LeaseUntil = oc.claim.limitRun(c.partition.Queue, now, inflight.LeaseUntil)
+	inflight.BatchEnd, inflight.Worker = last, oc.req.Caller.Worker
+	inflight.Conflated = c.group.Conflation
+	inflight.NotBefore = 0
+	if oc.req.Receive != nil {
+		inflight.Marks = countReceived(inflight.Marks, c.msgs, now)
+	} else if inflight.Marks != nil {
+		inflight.Marks = endTimeouts(inflight.Marks)
+	}
+	cur.PassMarks()
+	return cur
+}
+
+// countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
+// It also counts the delivery of the first message as lost, until an ack takes that back (A3).
+func (oc *orderedClaim) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
+	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
+	if c.partition.Queue.Options.MaxDeliveries > 0 {
+		if again {
+			inflight.Isolate = max(inflight.Isolate, inflight.AttemptEnd)
+		}
+		if inflight.Isolate < c.from {
+			inflight.Isolate = 0
+		}
+	}
+	switch {
+	case !oc.claim.countsLosses(c.partition.Queue):
+		inflight.HeadOffset, inflight.HeadAttempts = 0, 0
+	case inflight.HeadOffset == c.from:
+		inflight.HeadAttempts++
+	default:
+		inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
+	}
+	// A conflated claim delivers only the newest message, but it begins at the cursor.
+	if again || c.group.Conflation && c.pos.Redelivers() {
+		inflight.Attempts++
+	} else {
+		inflight.Attempts = 1
+	}
+	inflight.AttemptStart, inflight.AttemptEnd = c.from, last
+}
+
+// deadLetterHead moves the cursor of a candidate past its head, which has reached the delivery limit (A3).
+// The message is filed, or dropped if the queue keeps no dead letters.
+func (oc *orderedClaim) deadLetterHead(rec *state.Record, c *candidate) {
+	cur := c.pos.Cursor
+	switch {
+	case oc.claim.passIfCancelled(rec, c, c.from):
+	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
+		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
+		outcome.For(oc.svc.engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
+	default:
+		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
+		failure := deadletter.Failure{
+			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from),
+			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts, Worker: cur.Inflight.Worker,
+		}
+		oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: c.msgs[0], Failure: failure})
+	}
+	oc.movePast(rec, c, c.from)
+}
