@@ -17,17 +17,17 @@ func checkWorker(name string) error {
 }
 
 // notePoll records who asks the pop's group or label for messages.
-func (p *popPlan) notePoll() {
-	now := p.wait.startedAt // most pops need no further reading of the clock
-	if p.wait.slept {
-		now = p.svc.engine.Now()
+func (w *popWait) notePoll() {
+	now := w.startedAt // most pops need no further reading of the clock
+	if w.slept {
+		now = w.svc.engine.Now()
 	}
-	if p.label != nil {
-		p.worker = p.svc.delivery.NoteDiscovery(p.label, &p.req.Caller, now)
+	if w.pop.label != nil {
+		w.worker = w.svc.delivery.NoteDiscovery(w.pop.label, &w.req.Caller, now)
 	} else {
-		p.worker = p.svc.delivery.NotePoll(p.group, &p.req.Caller, p.req.Pinned, now)
+		w.worker = w.svc.delivery.NotePoll(w.pop.group, &w.req.Caller, w.req.Pinned, now)
 	}
-	if p.wait.waiter != nil {
-		p.wait.waiter.Worker = p.worker
+	if w.waiter != nil {
+		w.waiter.Worker = w.worker
 	}
 }

@@ -36,18 +36,20 @@ type claimed struct {
 
 // run claims the ready candidates in one record, and reports whether it got messages.
 func (cl *popClaim) run() bool {
-	if len(cl.pop.picker.picked) == 0 {
+	svc, picker := cl.svc, &cl.pop.picker
+	if len(picker.picked) == 0 {
 		return false
 	}
-	svc := cl.svc
 	rec := svc.engine.Begin()
 	cl.growFor(rec)
 	lease := svc.engine.MintID(rec.Timestamp)
-	left := room{popLimits: cl.pop.limits, payloadBytes: svc.engine.Config.PopMaxBytes, otherBytes: store.MaxPageOtherBytes}
-	rest := cl.pop.picker.picked[:0]
+	left := room{
+		popLimits: cl.pop.limits, payloadBytes: svc.engine.Config.PopMaxBytes, otherBytes: store.MaxPageOtherBytes,
+	}
+	rest := picker.picked[:0]
 	taken := make([]*candidate, 0, MaxPopPartitions)
 	var spent []*candidate
-	for _, c := range cl.pop.picker.picked {
+	for _, c := range picker.picked {
 		v := cl.decide(c, &left)
 		left.notePrecedence(c, &v, rec.Timestamp)
 		cl.pass(rec, c, &v)
@@ -61,23 +63,23 @@ func (cl *popClaim) run() bool {
 			rest = append(rest, c)
 		case actionDeadLetter:
 			cl.pop.ordered.deadLetterHead(rec, c)
-			cl.pop.picker.drop(c, 0)
+			picker.drop(c, 0)
 		case actionConvert:
 			state.ConvertToJobs(rec, c.partition, c.group, c.pos.Cursor)
 			cl.cursorMoved = true
-			cl.pop.picker.drop(c, 0)
+			picker.drop(c, 0)
 		case actionDrop:
-			cl.pop.picker.drop(c, 0)
+			picker.drop(c, 0)
 		}
 	}
-	cl.pop.picker.picked = rest
+	picker.keepOnly(rest)
 	delivers := len(cl.pop.result.Messages) > 0
 	if delivers { // first, because a partition that the commit makes ready again takes its turn from the virtual time
-		cl.pop.picker.returnCandidates()
+		picker.returnCandidates()
 	}
 	cl.conclude(rec, lease)
 	for _, c := range taken {
-		cl.pop.picker.drop(c, len(c.msgs))
+		picker.drop(c, len(c.msgs))
 		svc.candidates.put(c)
 	}
 	for _, c := range spent {
@@ -89,15 +91,22 @@ func (cl *popClaim) run() bool {
 	return delivers
 }
 
+// takeMoved reports whether claims have changed what is ready since the last call, so that collecting again may help.
+func (cl *popClaim) takeMoved() (moved bool) {
+	moved, cl.cursorMoved = cl.cursorMoved, false
+	return moved
+}
+
 // growFor allocates the record and the result once for all candidates.
 func (cl *popClaim) growFor(rec *state.Record) {
+	picked, res := cl.pop.picker.picked, &cl.pop.result
 	messages := 0
-	for _, c := range cl.pop.picker.picked {
+	for _, c := range picked {
 		messages += len(c.msgs)
 	}
-	rec.Encoder.Grow(len(cl.pop.picker.picked) * state.CursorBytes)
-	cl.pop.result.Messages = slices.Grow(cl.pop.result.Messages, messages)
-	cl.pop.result.giveBack = slices.Grow(cl.pop.result.giveBack, len(cl.pop.picker.picked))
+	rec.Encoder.Grow(len(picked) * state.CursorBytes)
+	res.Messages = slices.Grow(res.Messages, messages)
+	res.giveBack = slices.Grow(res.giveBack, len(picked))
 }
 
 // pass plans moving the cursor past the messages that a verdict leaves out. The claim then begins there.
@@ -112,7 +121,7 @@ func (cl *popClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	if c.read.filtering != nil && c.from < v.passTo {
 		c.countUnmatched(v.passTo, len(v.unwanted))
 		if c.read.nextMatch(c.from) > c.from {
-			cl.pop.wait.passingSince = cmp.Or(cl.pop.wait.passingSince, cl.svc.engine.Now())
+			cl.pop.wait.notePassing()
 		}
 	}
 	cl.pop.ordered.movePast(rec, c, v.passTo-1)
@@ -131,7 +140,9 @@ func (cl *popClaim) deliver(rec *state.Record, c *candidate, lease queend.ID, le
 	rec.Totals.PopMessages += uint64(len(c.msgs))
 	var traffic traffic.Traffic
 	countDelivered(&traffic, rec.Timestamp, c.msgs, cl.req.AutoAck)
-	if !slices.ContainsFunc(cl.pop.result.giveBack, func(x claimed) bool { return x.partition.Queue == c.partition.Queue }) {
+	if !slices.ContainsFunc(cl.pop.result.giveBack, func(x claimed) bool {
+		return x.partition.Queue == c.partition.Queue
+	}) {
 		traffic.PopRequests = 1
 	}
 	cl.svc.traffic.Record(c.partition.Queue, rec.Timestamp, &traffic)
@@ -144,9 +155,7 @@ func (cl *popClaim) deliver(rec *state.Record, c *candidate, lease queend.ID, le
 	cl.countStarts(c.partition.Queue, rec.Timestamp, cl.pop.result.Messages[len(cl.pop.result.Messages)-len(c.msgs):])
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
 	cl.pop.result.Claimed++
-	if cl.pop.wait.waiter != nil && cl.pop.wait.waiter.WokenFor == c.partition && cl.pop.wait.waiter.WokenGroup == c.group {
-		cl.pop.wait.waiter.WokenFor, cl.pop.wait.waiter.WokenGroup = nil, nil
-	}
+	cl.pop.wait.noteServed(c)
 }
 
 func (cl *popClaim) noteLeaseEnd(until, now int64) {
@@ -180,21 +189,22 @@ const maxLeaseSeconds = 100 * 365 * 24 * 3600
 
 // conclude commits the record and completes the result.
 func (cl *popClaim) conclude(rec *state.Record, lease queend.ID) {
-	if len(cl.pop.result.Messages) > 0 {
+	res := &cl.pop.result
+	if len(res.Messages) > 0 {
 		rec.Totals.PopRequests++
 		cl.noteReceive(rec, lease)
 		if !cl.req.AutoAck {
-			cl.pop.result.LeaseID = lease
+			res.LeaseID = lease
 		}
 		if cl.pop.label != nil {
-			g := cl.pop.result.giveBack[0].group
-			cl.pop.result.Conflation = g.Conflation
-			cl.pop.result.Conflict = cl.req.Conflation && !g.Conflation
+			g := res.giveBack[0].group
+			res.Conflation = g.Conflation
+			res.Conflict = cl.req.Conflation && !g.Conflation
 		}
 	}
 	cl.pop.lsn = cl.svc.engine.Commit(rec)
-	if !cl.pop.result.LeaseID.IsZero() {
-		cl.svc.delivery.NoteHolder(lease, cl.pop.result.giveBack[0].group, cl.pop.worker)
+	if !res.LeaseID.IsZero() {
+		cl.svc.delivery.NoteHolder(lease, res.giveBack[0].group, cl.pop.wait.worker)
 	}
 }
 

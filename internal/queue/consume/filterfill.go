@@ -34,7 +34,7 @@ func (pk *popPicker) dropUnmatched() (left int, bytes int64) {
 		if left <= 0 || !pk.limit(c, left) {
 			return false
 		}
-		v := pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
+		v := pk.prepare(c)
 		if v.action == actionDeliver {
 			left -= len(c.msgs)
 		}

@@ -78,14 +78,14 @@ func (pc *parallelClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	for _, r := range x.ranges {
 		x.edit.Finish(r.First, r.Last+1)
 	}
-	pc.pop.picker.examined += len(x.ranges)
+	pc.pop.picker.countExamined(len(x.ranges))
 	for _, span := range x.damaged {
 		x.edit.Put(span)
 		markDamaged(c.group, c.partition, x.failure())
 	}
 	if x.unmatched > 0 {
 		delivery.Of(c.group).Filtered += uint64(x.unmatched)
-		pc.pop.wait.passingSince = cmp.Or(pc.pop.wait.passingSince, pc.svc.engine.Now())
+		pc.pop.wait.notePassing()
 	}
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))

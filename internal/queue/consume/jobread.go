@@ -142,7 +142,7 @@ func (rd *popReader) startJobRead(c *candidate, source jobSource, spans iter.Seq
 		r = rd.svc.newJobRead(c, source, spans, want)
 		rd.svc.jobReads[key] = r
 	default:
-		rd.pop.wait.yielded = true
+		rd.pop.wait.noteYield(true)
 	}
 	r.pops++
 	r.wanted += want

@@ -95,7 +95,7 @@ func (pc *parallelClaim) withoutJobs(c *candidate) popVerdict {
 		return popVerdict{action: actionDrop}
 	}
 	if delivery.Unadvanced(c.partition, c.group, now) {
-		pc.pop.picker.examined = MaxExamined
+		pc.pop.picker.exhaust()
 	}
 	return popVerdict{action: actionRequeue}
 }

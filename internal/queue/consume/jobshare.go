@@ -52,7 +52,7 @@ func (pk *popPicker) pickAgain(c *candidate, turn *delivery.Taking, left *int) {
 func (pk *popPicker) prepareGrown() {
 	for _, c := range pk.picked {
 		if c.portion > 0 && c.reserved > c.portion && pk.limit(c, c.reserved) {
-			pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
+			pk.prepare(c)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (oc *orderedClaim) gather(c *candidate, maxBytes int64) action {
 		}
 		newest = c.from
 		c.from = oc.svc.state.AvoidCancelled(c.partition, c.group, c.pos.Next, newest)
-		oc.pop.picker.examined += int(min(newest-c.from, 2*state.MaxAvoided))
+		oc.pop.picker.countExamined(int(min(newest-c.from, 2*state.MaxAvoided)))
 	}
 	if c.atLimit() {
 		return oc.gatherHead(c)

@@ -57,7 +57,7 @@ func (poll *Poll) Empty() *PopResult {
 func (poll *Poll) end() {
 	poll.plan.svc.engine.Locked(poll.plan.finish)
 	poll.plan.reader.lookup.Release()
-	poll.plan.memory.meter.Share.Release() // a read may have outlasted its connection
+	poll.plan.memory.release() // a read may have outlasted its connection
 }
 
 // The states of a poll's reading goroutine.

@@ -38,7 +38,6 @@ type popPlan struct {
 	group  *state.Group
 	label  *state.Label       // in place of group, for a pop that discovers its queues
 	pinned []*state.Partition // that a pinned pop claims from: one, or the priorities of a pool
-	worker *delivery.Worker
 	limits popLimits
 
 	wait     popWait
@@ -178,16 +177,11 @@ func (p *popPlan) run() error {
 	return cmp.Or(err, p.failed)
 }
 
-// finish returns the candidates and removes the waiter, which passes on an unused wake-up.
+// finish gives up all that the pop holds in the state of the service. The caller holds the lock.
 func (p *popPlan) finish() {
 	p.memory.forgetAwaitedJobs()
 	p.picker.returnCandidates()
-	if p.wait.filling {
-		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.engine.Now(), p.wait.fillEnd) - p.wait.startedAt))
-	}
-	if p.wait.waiter != nil {
-		p.svc.delivery.RemoveWaiter(p.wait.waiter)
-	}
+	p.wait.end()
 }
 
 // attempt claims messages, or says what the pop must wait for. The caller holds the lock.
@@ -196,7 +190,7 @@ func (p *popPlan) attempt() step {
 	defer svc.delivery.PassFurther(p.wait.waiter)
 	svc.engine.CatchUp()
 	p.memory.forgetAwaitedJobs()
-	p.picker.examined = 0
+	p.picker.beginAttempt()
 	p.lsn = svc.engine.Log.Last()
 	if svc.state.PopMaintenance {
 		return p.wait.paused()
@@ -208,10 +202,10 @@ func (p *popPlan) attempt() step {
 	if p.failed != nil {
 		return stepDone
 	}
-	p.notePoll()
+	p.wait.notePoll()
 	p.lsn = svc.engine.Log.Last()
 	if p.wait.clientGone() {
-		if p.reader.cold != nil && p.reader.cold.troubled() { // its deadline may have passed, and an empty result would be wrong
+		if p.reader.isTroubled() { // its deadline may have passed, and an empty result would be wrong
 			p.failed = store.ErrUnavailable
 		}
 		p.result.Empty = EmptyNothing
@@ -226,19 +220,21 @@ func (p *popPlan) attempt() step {
 	if s := p.take(); s != stepPark {
 		return s
 	}
-	if p.reader.unswept = p.reader.unsweptGroup(); p.reader.unswept != nil || p.picker.examined >= MaxExamined {
+	return p.withoutMessages()
+}
+
+// withoutMessages ends an attempt that has found the ready queues empty. The result may be empty only if no sweep, no
+// further attempt and no read of another pop can still turn up messages.
+func (p *popPlan) withoutMessages() step {
+	switch {
+	case p.reader.findUnswept() || p.picker.isExhausted():
 		return stepRead
-	}
-	if p.req.Wait && !p.wait.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < p.wait.deadline {
-		p.wait.slept = true
-		return p.wait.park()
-	}
-	if !p.req.Wait && !p.wait.stopsExamining() {
-		if p.reader.otherRead = p.reader.nextOtherRead(); p.reader.otherRead != nil {
-			p.memory.meter.Share.Release() // the other pop may be waiting for this memory
-			p.wait.yielded = true
-			return stepRead
-		}
+	case p.wait.mayWaitUntil(p.wait.deadline):
+		return p.wait.sleep()
+	case !p.req.Wait && !p.wait.stopsExamining() && p.reader.findOtherRead():
+		p.memory.release() // the other pop may be waiting for this memory
+		p.wait.noteYield(true)
+		return stepRead
 	}
 	if p.failed = p.damageError(); p.failed != nil {
 		return stepDone
@@ -283,7 +279,7 @@ func (p *popPlan) take() step {
 	for {
 		fresh := !p.reading
 		if fresh {
-			p.memory.meter.Share.Restart()
+			p.memory.restart()
 			p.picker.collect(p.limits.batch)
 			p.picker.prepareGrown()
 		} else {
@@ -304,10 +300,9 @@ func (p *popPlan) take() step {
 			return stepRead
 		}
 		p.picker.returnCandidates()
-		if fresh && !p.claim.cursorMoved {
+		if moved := p.claim.takeMoved(); fresh && !moved {
 			return stepPark
 		}
-		p.claim.cursorMoved = false
 	}
 }
 

@@ -25,8 +25,10 @@ type coldReads struct {
 	failed    bool                        // a read has failed, so it gives no other partition a second chance
 }
 
-// troubled reports whether the pop has left messages behind because of the bucket.
-func (r *coldReads) troubled() bool { return r.failed || len(r.postponed) > 0 }
+// isTroubled reports whether the pop has left messages behind because of the bucket.
+func (rd *popReader) isTroubled() bool {
+	return rd.cold != nil && (rd.cold.failed || len(rd.cold.postponed) > 0)
+}
 
 func (r *coldReads) mayPostpone() bool {
 	exhausted := r.failed || len(r.postponed) >= MaxExamined

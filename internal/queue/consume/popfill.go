@@ -9,7 +9,8 @@ import (
 // fillWaits reports whether the pop should wait for its batch to fill (R52). A pop that was woken
 // from an empty queue is served at once.
 func (w *popWait) fillWaits() bool {
-	if !w.req.Wait || w.pop.group == nil || w.pop.limits.batch <= 1 || w.slept || w.waiter.Expired || w.svc.delivery.Closing {
+	if !w.req.Wait || w.pop.group == nil || w.pop.limits.batch <= 1 || w.slept || w.waiter.Expired ||
+		w.svc.delivery.Closing {
 		return false
 	}
 	m := w.pop.group.Queue.Options.MinPopWaitTime * state.Millisecond

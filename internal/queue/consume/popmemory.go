@@ -30,6 +30,12 @@ func meterOf(ctx context.Context, req *PopRequest) store.Meter {
 	return m
 }
 
+// restart begins the charges of a new set of candidates.
+func (mem *popMemory) restart() { mem.meter.Share.Restart() }
+
+// release returns all memory, because the pop is about to wait or has ended.
+func (mem *popMemory) release() { mem.meter.Share.Release() }
+
 // memoryLack names the first candidate for whose first message an attempt has had no memory, and what that costs.
 type memoryLack struct {
 	candidate *candidate
@@ -37,6 +43,8 @@ type memoryLack struct {
 }
 
 func (mem *popMemory) isLacking() bool { return mem.lack.candidate != nil }
+
+func (mem *popMemory) forgetLack() { mem.lack = memoryLack{} }
 
 // afford cuts the messages of a candidate to those that there is memory for, and reports whether any is left.
 func (mem *popMemory) afford(c *candidate) bool {
@@ -86,8 +94,8 @@ func (mem *popMemory) await() error {
 		return nil
 	}
 	lacks := mem.lack.bytes
-	mem.lack = memoryLack{}
-	mem.meter.Share.Restart()
+	mem.forgetLack()
+	mem.restart()
 	return mem.meter.Share.Wait(lacks)
 }
 

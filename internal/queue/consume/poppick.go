@@ -34,13 +34,39 @@ type popPicker struct {
 	refillEnd int64 // the deadline for refilling the batch
 }
 
+// beginAttempt begins the count of what the pop examines in one hold of the lock.
+func (pk *popPicker) beginAttempt() { pk.examined = 0 }
+
+func (pk *popPicker) countExamined(n int) { pk.examined += n }
+
+// exhaust makes the pop release the lock before it examines more.
+func (pk *popPicker) exhaust() { pk.examined = MaxExamined }
+
+func (pk *popPicker) isExhausted() bool { return pk.examined >= MaxExamined }
+
+// examine counts a message that is passed instead of delivered towards MaxExamined.
+func (pk *popPicker) examine(m *segment.Message) {
+	pk.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
+}
+
+// holdBack keeps a pinned pop from picking a partition until it has parked. It does not use the ready queue, and would
+// read the same message again and again.
+func (pk *popPicker) holdBack(part *state.Partition) {
+	if pk.req.Pinned {
+		pk.heldBack = append(pk.heldBack, part)
+	}
+}
+
+// noteParked lifts the limits that last until the pop parks.
+func (pk *popPicker) noteParked() { pk.refills, pk.heldBack = 0, nil }
+
 // collect takes candidates from the ready queues, oldest first, until they could yield a number of messages.
 func (pk *popPicker) collect(left int) {
 	switch {
 	case pk.pop.wait.stopsExamining():
 	case pk.req.Pinned:
 		for _, part := range pk.pop.pinned {
-			if left > 0 && pk.examined < MaxExamined && !slices.Contains(pk.heldBack, part) {
+			if left > 0 && !pk.isExhausted() && !slices.Contains(pk.heldBack, part) {
 				pk.pick(part, pk.pop.group, &left)
 			}
 		}
@@ -72,7 +98,7 @@ func (pk *popPicker) collectFrom(g *state.Group, left *int) {
 	if pk.svc.delivery.Paused(g) {
 		return
 	}
-	for *left > 0 && pk.wantsMore() && pk.examined < MaxExamined {
+	for *left > 0 && pk.wantsMore() && !pk.isExhausted() {
 		part := pk.svc.delivery.NextReady(g, !pk.req.AutoAck)
 		if part == nil {
 			return
@@ -106,7 +132,9 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 	if c == nil {
 		c = pk.svc.candidates.take()
 	}
-	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !pk.req.AutoAck}}
+	*c = candidate{
+		partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !pk.req.AutoAck},
+	}
 	c.queueTurn, pk.spare = pk.queueTurn, c
 	if pk.refills > 0 || part.Cursors.Find(g.ID).Parallel(part) { // only then can it be ready again
 		if earlier := pk.findPicked(part, g); earlier != nil {
@@ -120,7 +148,7 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	pk.limitToPortion(c)
 	n := 0
-	switch v := pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes); {
+	switch v := pk.prepare(c); {
 	case c.jobs != nil && c.jobs.cutShort: // less urgent jobs must not take the place of those behind
 		n = int(min(int64(c.max), c.pos.MostDeliverable(g, part)))
 	case v.action == actionDeliver:
@@ -136,6 +164,11 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 	*left -= n
 	pk.picked, pk.spare = append(pk.picked, c), nil
 	pk.awaitNextTurn(c)
+}
+
+// prepare returns the verdict on a candidate as if it had the whole response to itself.
+func (pk *popPicker) prepare(c *candidate) popVerdict {
+	return pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
 }
 
 // limit sets the most messages of a candidate, given how many the pop still wants. It returns false if a flow
@@ -158,11 +191,6 @@ func (pk *popPicker) findPicked(part *state.Partition, g *state.Group) *candidat
 	return nil
 }
 
-// examine counts a message that is passed instead of delivered towards MaxExamined.
-func (pk *popPicker) examine(m *segment.Message) {
-	pk.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
-}
-
 // maxRounds bounds the extra reads of a pop that could already claim something.
 const maxRounds = 3
 
@@ -175,7 +203,7 @@ func (pk *popPicker) requestMoreReads() {
 	pk.rounds++
 	left := pk.pop.limits.batch
 	for _, c := range pk.picked {
-		if left > 0 && pk.limit(c, left) && pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes).action == actionDeliver {
+		if left > 0 && pk.limit(c, left) && pk.prepare(c).action == actionDeliver {
 			left -= len(c.msgs)
 		}
 	}
@@ -202,18 +230,23 @@ func (pk *popPicker) returnCandidates() {
 	for _, c := range slices.Backward(first) {
 		c.taking.PutFirst()
 		isLeftOut := c.noRoom || isRepeated
-		if isLeftOut && !slices.ContainsFunc(pk.pop.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
+		if isLeftOut && !slices.ContainsFunc(pk.pop.result.giveBack, func(x claimed) bool {
+			return x.group == c.group
+		}) {
 			c.queueTurn.Restore(c.group)
 		}
 	}
 	pk.picked = pk.picked[:0]
 }
 
+// keepOnly forgets all candidates but some. The caller ends the others.
+func (pk *popPicker) keepOnly(rest []*candidate) { pk.picked = rest }
+
 // keepWhatLacksMemory prepares a wait for memory, unless a read comes first. That candidate keeps its turn, or
 // partitions with small messages would overtake it for as long as memory is short. The others are free meanwhile.
 func (pk *popPicker) keepWhatLacksMemory() {
 	if pk.pop.reader.needsDisk() {
-		pk.pop.memory.lack = memoryLack{}
+		pk.pop.memory.forgetLack()
 		return
 	}
 	pk.picked = slices.DeleteFunc(pk.picked, func(c *candidate) bool { return c == pk.pop.memory.lack.candidate })
@@ -242,7 +275,7 @@ func (pk *popPicker) keepWhatIsFrozen() {
 		c.msgs, c.fromTail = nil, nil
 	}
 	pk.picked = append(pk.picked, frozen...)
-	pk.pop.memory.meter.Share.Release()
+	pk.pop.memory.release()
 }
 
 // drop ends a candidate, of which a committed claim has delivered some messages or none.

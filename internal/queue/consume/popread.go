@@ -1,7 +1,6 @@
 package consume
 
 import (
-	"cmp"
 	"slices"
 
 	"queend"
@@ -21,7 +20,7 @@ type popReader struct {
 	lookup *store.IDLookup // the offsets, times and thaws that the candidates need besides their messages
 	cold   *coldReads      // nil until the pop meets offloaded messages
 
-	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
+	otherRead <-chan struct{} // closed when another pop's read ends; see findOtherRead
 	unswept   *state.Group    // a group whose ready queue a sweep is still filling, or nil
 }
 
@@ -114,7 +113,7 @@ func (rd *popReader) waitsForThaw(q *state.Queue) bool {
 	r := rd.req.Receive
 	forRedrive := r != nil && rd.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo})
 	waits := forRedrive || rd.lookup.WaitsFor(q.QueueKey)
-	rd.pop.wait.yielded = rd.pop.wait.yielded || waits
+	rd.pop.wait.noteYield(waits)
 	return waits
 }
 
@@ -134,7 +133,8 @@ func (c *candidate) awaitsRead() bool {
 // and may fail to read from the bucket or find no match.
 func (rd *popReader) countReads() {
 	for _, c := range rd.pop.picker.picked {
-		mayLeaveSome := rd.req.AutoAck || len(rd.pop.picker.picked) > 1 || c.cold || c.read.filtering != nil || c.jobs != nil
+		mayLeaveSome := rd.req.AutoAck || len(rd.pop.picker.picked) > 1 || c.cold || c.read.filtering != nil ||
+			c.jobs != nil
 		if mayLeaveSome && !rd.req.Pinned && !c.read.counted {
 			c.read.counted = true
 			delivery.Of(c.group).Reads.Begin()
@@ -149,35 +149,38 @@ func (rd *popReader) countReads() {
 	}
 }
 
-// nextOtherRead returns a channel that is closed when a counted read of the pop's groups ends, or nil if
-// there is none. Waiting for it, unlike reading the same messages, cannot starve the pop that began first.
-func (rd *popReader) nextOtherRead() <-chan struct{} {
+// findOtherRead reports whether a counted read of the pop's groups is running, and lets read wait for its end. That,
+// unlike reading the same messages, cannot starve the pop that began first.
+func (rd *popReader) findOtherRead() bool {
 	if rd.req.Pinned { // a pinned pop does not use the ready queue, so it misses nothing
-		return nil
+		return false
 	}
 	for _, g := range rd.pop.groups() {
-		if ended := delivery.Of(g).Reads.NextEnd(); ended != nil {
-			if g.Filter != nil { // the other pop may go from one read to the next for as long as nothing matches (G8)
-				rd.pop.wait.passingSince = cmp.Or(rd.pop.wait.passingSince, rd.svc.engine.Now())
-			}
-			return ended
+		rd.otherRead = delivery.Of(g).Reads.NextEnd()
+		if rd.otherRead == nil {
+			continue
 		}
+		if g.Filter != nil { // the other pop may go from one read to the next for as long as nothing matches (G8)
+			rd.pop.wait.notePassing()
+		}
+		return true
 	}
-	return nil
+	return false
 }
 
-// unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or
-// nil. A pop may report that there is nothing only after the sweeps of its groups have ended.
-func (rd *popReader) unsweptGroup() *state.Group {
+// findUnswept reports whether the ready queue of one of the pop's groups may still be incomplete, and lets read
+// continue its sweep.
+func (rd *popReader) findUnswept() bool {
 	if !rd.svc.engine.Sweeps.Any() || rd.req.Pinned {
-		return nil
+		return false
 	}
 	for _, g := range rd.pop.groups() {
 		if rd.svc.engine.Sweeps.Has(g) {
-			return g
+			rd.unswept = g
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // read does the work that the last attempt asked for. The caller does not hold the lock.
@@ -193,7 +196,7 @@ func (rd *popReader) read() error {
 		case <-rd.pop.ctx.Done():
 		}
 	}
-	defer func() { rd.pop.wait.yielded = rd.pop.wait.yielded || rd.pop.memory.meter.Share.Waited() }()
+	defer func() { rd.pop.wait.noteYield(rd.pop.memory.meter.Share.Waited()) }()
 	if err := rd.pop.memory.await(); err != nil {
 		return err
 	}

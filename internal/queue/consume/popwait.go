@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"errors"
 
 	"queend/internal/queue/delivery"
@@ -14,6 +15,7 @@ type popWait struct {
 	svc *Service
 	req *PopRequest
 
+	worker *delivery.Worker // who is asking, for the diagnosis
 	waiter *delivery.Waiter // nil unless the request waits
 	onWake func()           // set only for a Poll
 
@@ -56,13 +58,35 @@ func (w *popWait) start() {
 	w.waiter = w.svc.delivery.NewWaiter(w.deadline)
 }
 
+// end removes the waiter, which passes on an unused wake-up.
+func (w *popWait) end() {
+	if w.filling {
+		w.svc.traffic.Meters.FillMicros.Add(uint64(min(w.svc.engine.Now(), w.fillEnd) - w.startedAt))
+	}
+	if w.waiter != nil {
+		w.svc.delivery.RemoveWaiter(w.waiter)
+	}
+}
+
+// mayWaitUntil reports whether the pop may still park, if it has to be answered at a time.
+func (w *popWait) mayWaitUntil(end int64) bool {
+	return w.req.Wait && !w.waiter.Expired && !w.svc.delivery.Closing && w.svc.engine.Now() < end
+}
+
+// sleep parks a pop that has found no messages.
+func (w *popWait) sleep() step {
+	w.slept = true
+	return w.park()
+}
+
 // park adds the pop to its wait list. It runs in the same hold of the lock as the search, so no
 // wake-up is lost.
 func (w *popWait) park() step {
 	w.waiter.AutoAck, w.waiter.Filling = w.req.AutoAck, !w.slept
 	w.waiter.Room = min(w.pop.limits.batch, w.pop.limits.partitions)
-	w.passingSince, w.pop.picker.refills, w.pop.picker.heldBack = 0, 0, nil
-	w.pop.memory.meter.Share.Release()
+	w.passingSince = 0
+	w.pop.picker.noteParked()
+	w.pop.memory.release()
 	w.svc.delivery.PassWake(w.waiter)
 	w.svc.delivery.ArmWaiter(w.waiter)
 	switch {
@@ -81,9 +105,16 @@ func (w *popWait) park() step {
 	return stepPark
 }
 
+// noteServed uses up the pop's wake-up if that was for a partition from which it has claimed.
+func (w *popWait) noteServed(c *candidate) {
+	if w.waiter != nil && w.waiter.WokenFor == c.partition && w.waiter.WokenGroup == c.group {
+		w.waiter.WokenFor, w.waiter.WokenGroup = nil, nil
+	}
+}
+
 var errClientGone = errors.New("the client is gone")
 
-// block blocks until the parked pop is woken.
+// block waits until the parked pop is woken.
 func (w *popWait) block() error {
 	w.watch()
 	select {
@@ -103,6 +134,9 @@ func (w *popWait) watch() {
 		w.hangup, w.unwatch = w.req.Watch()
 	}
 }
+
+// noteYield notes whether the pop has waited for something else than messages. If so, its client may be gone.
+func (w *popWait) noteYield(waited bool) { w.yielded = w.yielded || waited }
 
 // clientGone reports whether the client has stopped waiting (R11).
 func (w *popWait) clientGone() bool {
@@ -124,9 +158,9 @@ const PausedHold = state.Second
 // end of maintenance wakes it.
 func (w *popWait) paused() step {
 	svc := w.svc
-	if end := min(w.startedAt+PausedHold, w.deadline); w.req.Wait && !w.waiter.Expired && !svc.delivery.Closing && svc.engine.Now() < end {
+	if end := min(w.startedAt+PausedHold, w.deadline); w.mayWaitUntil(end) {
 		w.pop.picker.returnCandidates()
-		w.pop.memory.meter.Share.Release()
+		w.pop.memory.release()
 		w.pop.reading, w.slept = false, true
 		if w.waiter.Parked != nil {
 			w.waiter.Parked.Remove(w.waiter)
@@ -140,7 +174,11 @@ func (w *popWait) paused() step {
 	return stepDone
 }
 
-// stopsExamining reports whether the pop has spent its time on messages that did not match. The next goes on from there.
+// notePassing starts the time that the pop may spend on messages that do not match, unless it has started.
+func (w *popWait) notePassing() { w.passingSince = cmp.Or(w.passingSince, w.svc.engine.Now()) }
+
+// stopsExamining reports whether the pop has spent its time on messages that did not match. The next pop goes on
+// from there.
 func (w *popWait) stopsExamining() bool {
 	if w.passingSince == 0 {
 		return false

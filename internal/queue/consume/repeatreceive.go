@@ -77,7 +77,10 @@ func (cl *popClaim) noteReceive(rec *state.Record, lease queend.ID) {
 	if !cl.pop.namesAttempt() || s.Rows.Bytes > cl.svc.engine.Config.KVMaxBytes/2 {
 		return
 	}
-	a := attempt{key: cl.pop.attemptKey(cl.pop.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease, end: cl.leaseEnd}
+	a := attempt{
+		key: cl.pop.attemptKey(cl.pop.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease,
+		end: cl.leaseEnd,
+	}
 	for _, m := range cl.pop.result.Messages {
 		a.places = append(a.places, state.Address{Partition: s.PartitionByUUID(m.PartitionUUID).ID, Offset: m.Offset})
 	}
@@ -144,9 +147,7 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 	}
 	a.addTo(rec, s)
 	p.lsn = p.svc.engine.Commit(rec)
-	if a.end > rec.Timestamp {
-		p.claim.leaseEnd = a.end
-	}
+	p.claim.noteLeaseEnd(a.end, rec.Timestamp)
 	p.result.Messages, p.result.LeaseID, p.result.Group = messages, a.lease, p.req.Group
 	return true, nil
 }

@@ -28,8 +28,6 @@ func (cl *popClaim) holdBack(c *candidate, at queend.Offset) popVerdict {
 	c.msgs = nil
 	markDamaged(c.group, c.partition, cl.svc.engine.MessageKeyRefusal(c.partition.Queue.Name, c.partition.Name, at))
 	cl.svc.delivery.Arm(c.partition, c.group, cl.svc.engine.Now()+keyPause)
-	if cl.req.Pinned { // it does not use the ready queue, and would read the message again and again
-		cl.pop.picker.heldBack = append(cl.pop.picker.heldBack, c.partition)
-	}
+	cl.pop.picker.holdBack(c.partition)
 	return popVerdict{action: actionDrop}
 }

@@ -79,7 +79,7 @@ func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 		left.batch = 0 // the candidates after it may be less urgent (P4)
 	}
 	switch passesMany := len(v.unwanted) > 0 || v.passesJobs; {
-	case passesMany && cl.pop.picker.examined >= MaxExamined: // this hold of the lock has done enough
+	case passesMany && cl.pop.picker.isExhausted(): // this hold of the lock has done enough
 		return popVerdict{action: actionRequeue}
 	case v.action != actionDeliver:
 	case c.noRoom:
