@@ -270,8 +270,13 @@ func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries [
 	if target.cursor.Parallel(p) {
 		return (&jobAck{ackPlan: a, target: target}).run(entries)
 	}
+	return a.settleOrdered(target, lease, entries)
+}
+
+// settleOrdered is settleLease for an ordered cursor, which has one lease for all of its items.
+func (a *ackPlan) settleOrdered(target *ackTarget, lease string, entries []ackEntry) []AckResult {
 	if lease == "" {
-		if p.Queue.Options.RequireLease {
+		if target.Partition.Queue.Options.RequireLease {
 			return refuseAll(len(entries), errLeaseRequired)
 		}
 		return a.ackTogether(target, false, entries)

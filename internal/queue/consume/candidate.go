@@ -114,10 +114,7 @@ func (cl *popClaim) locate(c *candidate) action {
 	if !exact || cl.pop.reader.waitsForThaw(c.partition.Queue) {
 		return actionLoad
 	}
-	if c.jobs != nil { // their selection finds the times itself
-		return cl.updateHint(c, c.partition.End)
-	}
-	return cl.updateHint(c, pos.Next)
+	return actionDeliver
 }
 
 // exists reports whether neither the partition nor the group of a candidate has been deleted.
@@ -125,34 +122,21 @@ func (p *popPlan) exists(c *candidate) bool {
 	return c.partition.Listed && p.svc.state.Groups[c.group.ID] == c.group
 }
 
-// updateHint saves what the pop has read from disk as a readiness hint, and checks readiness again
-// with it. next is the first pending offset.
-func (cl *popClaim) updateHint(c *candidate, next queend.Offset) action {
-	svc, o := cl.svc, &c.partition.Queue.Options
-	hint := delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed, First: queend.NoOffset}
-	learned := false
-	if c.pos.Cursor == nil {
-		_, known := store.ImpliedOffset(c.group, c.partition, nil)
-		learned = !known
+// positionHint returns a readiness hint with the candidate's position, and whether only a read could tell that.
+func (c *candidate) positionHint() (hint delivery.Hint, learned bool) {
+	hint = delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed, First: queend.NoOffset}
+	if c.pos.Cursor != nil {
+		return hint, false
 	}
-	newest := c.partition.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
-	if next < min(c.partition.End, c.partition.TailFrom()) && newest > svc.engine.Now() {
-		at, known := delivery.KnownTimestamp(c.group, c.partition, next)
-		if !known {
-			if at, known = cl.pop.reader.lookup.TimeAt(c.partition, next); !known {
-				return actionLoad
-			}
-		}
-		hint.First, hint.Time, learned = next, at, true
-	}
-	if known, seen := delivery.Of(c.group).Hints[c.partition.ID]; seen && c.jobs != nil {
-		hint.First, hint.Time = known.First, known.Time
-	}
-	if learned {
-		delivery.Of(c.group).SetHint(c.partition.ID, hint)
-		if svc.delivery.Examine(c.partition, c.group, svc.engine.Now()) != delivery.Ready {
-			return actionDrop
-		}
+	_, known := store.ImpliedOffset(c.group, c.partition, nil)
+	return hint, !known
+}
+
+// saveHint saves what the pop has read from disk as a readiness hint, and checks readiness again with it.
+func (cl *popClaim) saveHint(c *candidate, hint delivery.Hint) action {
+	delivery.Of(c.group).SetHint(c.partition.ID, hint)
+	if cl.svc.delivery.Examine(c.partition, c.group, cl.svc.engine.Now()) != delivery.Ready {
+		return actionDrop
 	}
 	return actionDeliver
 }

@@ -52,23 +52,19 @@ func (cl *popClaim) run() bool {
 	for _, c := range picker.picked {
 		v := cl.decide(c, &left)
 		left.notePrecedence(c, &v, rec.Timestamp)
-		cl.pass(rec, c, &v)
+		if c.jobs != nil {
+			cl.pop.parallel.carryOut(rec, c, &v, lease, &left)
+		} else {
+			cl.pop.ordered.carryOut(rec, c, &v, lease, &left)
+		}
 		switch v.action {
 		case actionDeliver:
-			cl.deliver(rec, c, lease, &left)
 			taken = append(taken, c)
 		case actionRedrive:
 			spent = append(spent, c)
 		case actionLoad, actionRequeue:
 			rest = append(rest, c)
-		case actionDeadLetter:
-			cl.pop.ordered.deadLetterHead(rec, c)
-			picker.drop(c, 0)
-		case actionConvert:
-			state.ConvertToJobs(rec, c.partition, c.group, c.pos.Cursor)
-			cl.cursorMoved = true
-			picker.drop(c, 0)
-		case actionDrop:
+		case actionDeadLetter, actionConvert, actionDrop:
 			picker.drop(c, 0)
 		}
 	}
@@ -109,52 +105,30 @@ func (cl *popClaim) growFor(rec *state.Record) {
 	res.giveBack = slices.Grow(res.giveBack, len(picked))
 }
 
-// pass plans moving the cursor past the messages that a verdict leaves out. The claim then begins there.
-func (cl *popClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
-	if c.jobs != nil {
-		cl.pop.parallel.pass(rec, c, v)
-	}
-	if v.passTo == 0 {
-		return
-	}
-	cl.pop.ordered.expire(rec, c, v.unwanted)
-	if c.read.filtering != nil && c.from < v.passTo {
-		c.countUnmatched(v.passTo, len(v.unwanted))
-		if c.read.nextMatch(c.from) > c.from {
-			cl.pop.wait.notePassing()
-		}
-	}
-	cl.pop.ordered.movePast(rec, c, v.passTo-1)
-}
-
-// deliver plans the claim of a candidate's messages, and adds them to the result.
-func (cl *popClaim) deliver(rec *state.Record, c *candidate, lease queend.ID, left *room) {
-	if c.jobs == nil && !cl.req.AutoAck && cl.svc.Sources.mayBeRunner(c.group) {
-		c.msgs = c.inRunnerOrder(&cl.svc.state.Clock)
-	}
+// admit cuts a candidate's messages to those that fit the response, takes their room there, and counts them.
+func (cl *popClaim) admit(rec *state.Record, c *candidate, left *room) {
+	res := &cl.pop.result
 	c.msgs = store.ChargeOther(c.msgs, &left.otherBytes)
 	left.payloadBytes -= payloadBytes(c.msgs)
 	left.batch -= len(c.msgs)
-	left.partitions -= cl.pop.partitionsOf(c, len(c.msgs))
 	cl.svc.delivery.Reserve(&c.taking, len(c.msgs), false)
 	rec.Totals.PopMessages += uint64(len(c.msgs))
 	var traffic traffic.Traffic
 	countDelivered(&traffic, rec.Timestamp, c.msgs, cl.req.AutoAck)
-	if !slices.ContainsFunc(cl.pop.result.giveBack, func(x claimed) bool {
-		return x.partition.Queue == c.partition.Queue
-	}) {
+	if !slices.ContainsFunc(res.giveBack, func(x claimed) bool { return x.partition.Queue == c.partition.Queue }) {
 		traffic.PopRequests = 1
 	}
 	cl.svc.traffic.Record(c.partition.Queue, rec.Timestamp, &traffic)
-	cl.pop.result.Messages = slices.Grow(cl.pop.result.Messages, len(c.msgs))
-	if c.jobs != nil {
-		cl.pop.result.giveBack = append(cl.pop.result.giveBack, cl.pop.parallel.lease(rec, c, lease))
-	} else {
-		cl.pop.result.giveBack = append(cl.pop.result.giveBack, cl.pop.ordered.lease(rec, c, lease))
-	}
-	cl.countStarts(c.partition.Queue, rec.Timestamp, cl.pop.result.Messages[len(cl.pop.result.Messages)-len(c.msgs):])
+	res.Messages = slices.Grow(res.Messages, len(c.msgs))
+}
+
+// noteClaimed completes the claim of a candidate whose messages have just been added to the result.
+func (cl *popClaim) noteClaimed(rec *state.Record, c *candidate, undo claimed) {
+	res := &cl.pop.result
+	res.giveBack = append(res.giveBack, undo)
+	res.Claimed++
+	cl.countStarts(c.partition.Queue, rec.Timestamp, res.Messages[len(res.Messages)-len(c.msgs):])
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
-	cl.pop.result.Claimed++
 	cl.pop.wait.noteServed(c)
 }
 

@@ -41,7 +41,7 @@ func (pk *popPicker) dropUnmatched() (left int, bytes int64) {
 		if v.action != actionDrop || v.passTo == 0 || len(v.unwanted) > 0 {
 			return false
 		}
-		pk.pop.claim.pass(rec, c, &v)
+		pk.pop.ordered.pass(rec, c, &v)
 		pk.drop(c, 0)
 		return true
 	})

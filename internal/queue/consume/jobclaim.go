@@ -29,29 +29,13 @@ type parallelClaim struct {
 	opened int // new jobs that it has leased so far, which count towards the bound of open jobs (P8)
 }
 
-// followDelivery gives a candidate the parts for the kind of delivery that its cursor has now.
-func (cl *popClaim) followDelivery(c *candidate) {
-	switch {
-	case !c.partition.Cursors.Find(c.group.ID).Parallel(c.partition):
-		cl.pop.reader.endJobs(c)
-	case c.jobs == nil:
-		c.read.end(c.group)
-		c.jobs = new(jobCandidate)
-	default:
-		c.jobs.jobsToPass = jobsToPass{}
-	}
-}
-
 // jobsArePartitions reports whether each job counts towards the pop's partitions. A worker that sends both limits has
 // that many places, and gives each partitionId one (P5).
 func (p *popPlan) jobsArePartitions() bool { return p.req.PerPartition > 0 && p.req.Partitions != 0 }
 
-// partitionsOf returns what n messages of a candidate count towards the pop's partitions.
-func (p *popPlan) partitionsOf(c *candidate, n int) int {
-	switch {
-	case c.jobs == nil:
-		return 1
-	case p.jobsArePartitions():
+// partitionsOf returns what n jobs count towards the pop's partitions.
+func (pc *parallelClaim) partitionsOf(n int) int {
+	if pc.pop.jobsArePartitions() {
 		return n
 	}
 	return 0
@@ -66,6 +50,16 @@ func (c *candidate) job(off queend.Offset) *state.JobState {
 }
 
 var neverDelivered state.JobState
+
+// carryOut adds what a verdict on a candidate changes to the record and the result.
+func (pc *parallelClaim) carryOut(rec *state.Record, c *candidate, v *popVerdict, lease queend.ID, left *room) {
+	pc.pass(rec, c, v)
+	if v.action == actionDeliver {
+		pc.claim.admit(rec, c, left)
+		left.partitions -= pc.partitionsOf(len(c.msgs))
+		pc.claim.noteClaimed(rec, c, pc.lease(rec, c, lease))
+	}
+}
 
 // pass plans the end of the jobs that a verdict leaves out. If the candidate delivers some too, lease adds one event
 // for all.

@@ -206,6 +206,17 @@ func (svc *Service) leaveRead(own *sourceRead) {
 	}
 }
 
+// announceJobs tells the other pops which jobs a candidate waits for, if it waits for a read or for memory.
+func (rd *popReader) announceJobs(c *candidate) {
+	lacksMemory := c == rd.pop.memory.lack.candidate
+	if lacksMemory {
+		rd.pop.memory.countAwaitedJobs(c)
+	}
+	if c.jobs.pending() || lacksMemory {
+		rd.shareReads(c)
+	}
+}
+
 // shareReads makes a partition ready again while it has more jobs than the pops want that wait for its reads or for
 // memory. Other pops would otherwise take less urgent jobs meanwhile (P4).
 func (rd *popReader) shareReads(c *candidate) {

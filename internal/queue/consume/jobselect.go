@@ -37,31 +37,49 @@ type jobsToPass struct {
 	expired   []segment.Message
 	givenUp   []segment.Message // at the delivery limit (A3)
 	damaged   []state.JobSpan   // with their delay
-	cutShort  bool              // the selection has ended early, so deliverable ones may lie behind them
-	unread    bool              // it has ended for a read that the pop no longer makes
 }
 
 func (x *jobsToPass) count() int {
 	return len(x.ranges) + len(x.cancelled) + len(x.expired) + len(x.givenUp) + len(x.damaged)
 }
 
-// prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
-// and take turns at the front, where no limit of the response can cut them off.
-func (pc *parallelClaim) prepareJobs(c *candidate, maxBytes int64) popVerdict {
+// prepare is popClaim.prepare for a candidate that delivers jobs.
+func (pc *parallelClaim) prepare(c *candidate, maxBytes int64) popVerdict {
+	c.msgs = nil
+	if c.jobs == nil {
+		c.read.end(c.group)
+		c.jobs = new(jobCandidate)
+	}
+	c.jobs.jobsToPass = jobsToPass{}
+	if a := pc.locate(c); a != actionDeliver {
+		return popVerdict{action: a}
+	}
 	s := jobSelection{p: pc.pop, c: c, now: pc.svc.engine.Now(), bytes: maxBytes}
 	s.hasCancels = pc.svc.state.HasCancels(c.partition)
-	first, second := retries, newJobs
-	if delivery.NewFirst(c.partition, c.group) {
-		first, second = second, first
-	}
-	c.msgs = make([]segment.Message, 0, min(int64(c.max), c.pos.MostDeliverable(c.group, c.partition)))
-	share := c.max - s.count(second, c.max/2)
-	s.take(first, share)
-	s.take(second, c.max-len(c.msgs))
-	if s.taken[first] == share && len(c.msgs) < c.max { // jobs that were counted are delayed, expired or unmatched
-		s.take(first, c.max-s.taken[second])
-	}
+	s.fill()
+	v := pc.judge(&s)
+	v.cutShort, v.unread = s.cutShort, s.unread
+	return v
+}
 
+// locate is popClaim.locate with the hint. The time in that is left to the selection; see isDelayed.
+func (pc *parallelClaim) locate(c *candidate) action {
+	if a := pc.claim.locate(c); a != actionDeliver {
+		return a
+	}
+	hint, learned := c.positionHint()
+	if !learned {
+		return actionDeliver
+	}
+	if known, seen := delivery.Of(c.group).Hints[c.partition.ID]; seen {
+		hint.First, hint.Time = known.First, known.Time
+	}
+	return pc.claim.saveHint(c, hint)
+}
+
+// judge returns the verdict on what a selection has found.
+func (pc *parallelClaim) judge(s *jobSelection) popVerdict {
+	c := s.c
 	passes := c.jobs.count() > 0
 	switch nothing := len(c.msgs) == 0 && !passes; {
 	case s.startReads(nothing):
@@ -71,7 +89,7 @@ func (pc *parallelClaim) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 		return pc.claim.holdBack(c, *s.undecryptable)
 	case nothing:
 		return pc.withoutJobs(c)
-	case c.jobs.unread && s.isLopsided():
+	case s.unread && s.isLopsided():
 		c.msgs = nil
 		return popVerdict{action: actionRequeue}
 	case len(c.msgs) == 0:
@@ -88,7 +106,7 @@ func (pc *parallelClaim) withoutJobs(c *candidate) popVerdict {
 		if c.postponed {
 			return popVerdict{action: actionRequeue}
 		}
-		return popVerdict{action: pc.claim.locate(c)} // which reports the failure of the bucket
+		return popVerdict{action: pc.locate(c)} // which reports the failure of the bucket
 	}
 	now := pc.svc.engine.Now()
 	if pc.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
@@ -118,8 +136,9 @@ type jobSelection struct {
 	taken [jobSources]int
 	met   [jobSources]int64 // the jobs that the next take must skip
 
-	hasCancels    bool
-	undecryptable *queend.Offset // a job before which it has stopped
+	cutShort, unread bool // for the verdict
+	hasCancels       bool
+	undecryptable    *queend.Offset // a job before which it has stopped
 
 	source jobSource
 	left   int  // the jobs that it still wants of that source
@@ -134,6 +153,23 @@ func (c *candidate) spans(source jobSource, now int64) iter.Seq[state.JobSpan] {
 		} else {
 			c.pos.NewJobs(c.group, c.partition, yield)
 		}
+	}
+}
+
+// fill makes the selection. Retries and new jobs get half of the batch each, and take turns at the front, where no
+// limit of the response can cut them off.
+func (s *jobSelection) fill() {
+	c := s.c
+	first, second := retries, newJobs
+	if delivery.NewFirst(c.partition, c.group) {
+		first, second = second, first
+	}
+	c.msgs = make([]segment.Message, 0, min(int64(c.max), c.pos.MostDeliverable(c.group, c.partition)))
+	share := c.max - s.count(second, c.max/2)
+	s.take(first, share)
+	s.take(second, c.max-len(c.msgs))
+	if s.taken[first] == share && len(c.msgs) < c.max { // jobs that were counted are delayed, expired or unmatched
+		s.take(first, c.max-s.taken[second])
 	}
 }
 
@@ -177,8 +213,8 @@ func (s *jobSelection) take(source jobSource, n int) {
 					from = after
 					continue
 				}
-				s.lacks[source], s.c.jobs.cutShort = n, true
-				s.c.jobs.unread = s.c.jobs.unread || s.missesRead(source)
+				s.lacks[source], s.cutShort = n, true
+				s.unread = s.unread || s.missesRead(source)
 				return
 			}
 			if !s.takeRange(known, from, min(known.end, end), &span.JobState) {
@@ -218,7 +254,7 @@ func (s *jobSelection) pass(from, end queend.Offset) int64 {
 
 func (s *jobSelection) hasPassedEnough() bool {
 	enough := s.c.jobs.count() >= s.c.max+maxExpired
-	s.c.jobs.cutShort = s.c.jobs.cutShort || enough
+	s.cutShort = s.cutShort || enough
 	return enough
 }
 
@@ -233,7 +269,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	case s.hasCancels && s.p.svc.state.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
-		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
+		c.jobs.givenUp, s.cutShort = append(c.jobs.givenUp, *m), true
 	case state.Expiry(m) <= s.now:
 		c.jobs.expired = append(c.jobs.expired, *m)
 	case s.p.svc.engine.Undecryptable(c.partition.Queue.Options.EncryptionEnabled, m):

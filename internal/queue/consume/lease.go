@@ -31,7 +31,7 @@ func (svc *Service) Extend(
 		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
 			if cur.Jobs() != nil {
 				x.extendJobs(rec, at, id)
-			} else if x.covers(at.Partition) {
+			} else {
 				x.extendPartition(rec, at.Partition, cur)
 			}
 			cancelled = svc.appendCancelled(cancelled, at, id)
@@ -87,7 +87,7 @@ func (x *extension) extended(until, limit, now int64) int64 {
 
 func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
 	limit := batchLimit(p.Queue, cur)
-	if rec.Timestamp >= limit {
+	if !x.covers(p) || rec.Timestamp >= limit {
 		return
 	}
 	if until := x.extended(cur.Inflight.LeaseUntil, limit, rec.Timestamp); until != cur.Inflight.LeaseUntil {
@@ -116,20 +116,25 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
 			if cur.Jobs() != nil {
 				released += svc.releaseJobs(rec, at, id)
-				continue
+			} else {
+				releasePartition(rec, at.Partition, cur)
+				released++
 			}
-			p, next := at.Partition, cur.Clone()
-			next.Inflight.Release()
-			if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
-				next.Inflight.Uncount(o)
-			}
-			next.Normalize()
-			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
-			released++
 		}
 		lsn = svc.engine.CommitWithTime(rec)
 	})
 	return released, svc.engine.Await(ctx, lsn)
+}
+
+// releasePartition ends the lease of an ordered cursor.
+func releasePartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
+	next := cur.Clone()
+	next.Inflight.Release()
+	if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
+		next.Inflight.Uncount(o)
+	}
+	next.Normalize()
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 }
 
 // LeasedQueues returns the queue of each partition on which a lease is live.
@@ -176,20 +181,25 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 			}
 			if c.jobs != nil {
 				svc.giveBackJobs(rec, c, res.LeaseID)
-				continue
+			} else {
+				svc.giveBackPartition(rec, c, res)
 			}
-			cur := c.partition.Cursors.Find(c.group.ID)
-			if cur.InflightOrZero().Lease != res.LeaseID {
-				continue
-			}
-			if res.attemptEnd != 0 && res.attemptEnd != cur.Inflight.LeaseUntil {
-				continue // a repetition has renewed the lease, and its worker has the messages
-			}
-			svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
-			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 		}
 		svc.engine.Commit(rec)
 	})
+}
+
+// giveBackPartition restores an ordered cursor if it still has the lease of a pop.
+func (svc *Service) giveBackPartition(rec *state.Record, c *claimed, res *PopResult) {
+	cur := c.partition.Cursors.Find(c.group.ID)
+	if cur.InflightOrZero().Lease != res.LeaseID {
+		return
+	}
+	if res.attemptEnd != 0 && res.attemptEnd != cur.Inflight.LeaseUntil {
+		return // a repetition has renewed the lease, and its worker has the messages
+	}
+	svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 }
 
 // unclaimed returns the cursor as it was before a claim, keeping the effects of later acks.

@@ -18,6 +18,41 @@ type orderedClaim struct {
 	claim *popClaim
 }
 
+// carryOut adds what a verdict on a candidate changes to the record and the result.
+func (oc *orderedClaim) carryOut(rec *state.Record, c *candidate, v *popVerdict, lease queend.ID, left *room) {
+	oc.pass(rec, c, v)
+	switch v.action {
+	case actionDeliver:
+		if !oc.req.AutoAck && oc.svc.Sources.mayBeRunner(c.group) {
+			c.msgs = c.inRunnerOrder(&oc.svc.state.Clock)
+		}
+		oc.claim.admit(rec, c, left)
+		left.partitions--
+		oc.claim.noteClaimed(rec, c, oc.lease(rec, c, lease))
+	case actionDeadLetter:
+		oc.deadLetterHead(rec, c)
+	case actionConvert:
+		state.ConvertToJobs(rec, c.partition, c.group, c.pos.Cursor)
+		oc.claim.cursorMoved = true
+	case actionDrop, actionLoad, actionRequeue, actionRedrive:
+	}
+}
+
+// pass plans moving the cursor past the messages that a verdict leaves out. The claim then begins there.
+func (oc *orderedClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
+	if v.passTo == 0 {
+		return
+	}
+	oc.expire(rec, c, v.unwanted)
+	if c.read.filtering != nil && c.from < v.passTo {
+		c.countUnmatched(v.passTo, len(v.unwanted))
+		if c.read.nextMatch(c.from) > c.from {
+			oc.pop.wait.notePassing()
+		}
+	}
+	oc.movePast(rec, c, v.passTo-1)
+}
+
 func (oc *orderedClaim) movePast(rec *state.Record, c *candidate, last queend.Offset) {
 	cur := new(c.copyCursor()).Passed(last)
 	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
@@ -117,7 +152,8 @@ func (oc *orderedClaim) countAttempt(inflight *state.Inflight, c *candidate, las
 		inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
 	}
 	// A conflated claim delivers only the newest message, but it begins at the cursor.
-	if again || c.group.Conflation && c.pos.Redelivers() {
+	conflatedAgain := c.group.Conflation && c.pos.Redelivers()
+	if again || conflatedAgain {
 		inflight.Attempts++
 	} else {
 		inflight.Attempts = 1

@@ -5,11 +5,21 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/segment"
 )
 
-func (oc *orderedClaim) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
+// prepare is popClaim.prepare for an ordered candidate.
+func (oc *orderedClaim) prepare(c *candidate, maxBytes int64) (v popVerdict) {
+	c.msgs = nil
+	oc.pop.reader.endJobs(c) // in case the queue has been switched back
+	if a := oc.locate(c); a != actionDeliver {
+		return popVerdict{action: a}
+	}
+	if c.pos.Cursor.Unconverted(c.partition) {
+		return popVerdict{action: actionConvert}
+	}
 	if end := c.partition.End; c.from >= end { // nothing is retained for the group (R9)
 		if c.pos.Committed < end-1 {
 			v.passTo = end
@@ -27,7 +37,7 @@ func (oc *orderedClaim) prepareOrdered(c *candidate, maxBytes int64) (v popVerdi
 	if n := len(v.unwanted); n > 0 {
 		if !c.readsAhead && !c.group.Conflation {
 			c.readsAhead = true
-			return oc.claim.prepare(c, maxBytes)
+			return oc.prepare(c, maxBytes)
 		}
 		next = v.unwanted[n-1].Offset + 1
 	}
@@ -44,6 +54,30 @@ func (oc *orderedClaim) prepareOrdered(c *candidate, maxBytes int64) (v popVerdi
 		v.action = actionDeliver
 	}
 	return v
+}
+
+// locate is popClaim.locate with the hint, which has the time of the first pending message if that may be delayed.
+func (oc *orderedClaim) locate(c *candidate) action {
+	if a := oc.claim.locate(c); a != actionDeliver {
+		return a
+	}
+	part, o, next := c.partition, &c.partition.Queue.Options, c.pos.Next
+	hint, learned := c.positionHint()
+	newest := part.LastPush + max(o.DelayedProcessing, o.WindowBuffer)*state.Second
+	if next < min(part.End, part.TailFrom()) && newest > oc.svc.engine.Now() {
+		at, known := delivery.KnownTimestamp(c.group, part, next)
+		if !known {
+			at, known = oc.pop.reader.lookup.TimeAt(part, next)
+		}
+		if !known {
+			return actionLoad
+		}
+		hint.First, hint.Time, learned = next, at, true
+	}
+	if learned {
+		return oc.claim.saveHint(c, hint)
+	}
+	return actionDeliver
 }
 
 // atLimit reports whether the first message of the claim has reached the delivery limit (A3).
@@ -125,7 +159,8 @@ func endOfBatch(marks *state.Marks, from queend.Offset, n int) queend.Offset {
 	end, passed := from+queend.Offset(n), queend.Offset(0)
 	for _, done := range marks.DoneFrom(from) {
 		size := done.Last + 1 - done.First
-		if passed += size; done.First >= end || passed > maxPassed {
+		passed += size
+		if done.First >= end || passed > maxPassed {
 			return min(end, done.First)
 		}
 		end += size

@@ -27,7 +27,10 @@ type coldReads struct {
 
 // isTroubled reports whether the pop has left messages behind because of the bucket.
 func (rd *popReader) isTroubled() bool {
-	return rd.cold != nil && (rd.cold.failed || len(rd.cold.postponed) > 0)
+	if rd.cold == nil {
+		return false
+	}
+	return rd.cold.failed || len(rd.cold.postponed) > 0
 }
 
 func (r *coldReads) mayPostpone() bool {

@@ -116,11 +116,12 @@ func (pk *popPicker) wantsMore() bool {
 	}
 	giving, most := 0, pk.pop.limits.partitions+maxSkips
 	for _, c := range pk.picked {
-		if c.pos.Next < c.partition.End {
-			giving += pk.pop.partitionsOf(c, c.reserved)
-		}
+		gives := 1
 		if c.jobs != nil {
-			most = maxJobPartitions
+			gives, most = pk.pop.parallel.partitionsOf(c.reserved), maxJobPartitions
+		}
+		if c.pos.Next < c.partition.End {
+			giving += gives
 		}
 	}
 	return giving < pk.pop.limits.partitions && len(pk.picked) < most
@@ -149,7 +150,7 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 	pk.limitToPortion(c)
 	n := 0
 	switch v := pk.prepare(c); {
-	case c.jobs != nil && c.jobs.cutShort: // less urgent jobs must not take the place of those behind
+	case v.cutShort: // less urgent jobs must not take the place of those behind
 		n = int(min(int64(c.max), c.pos.MostDeliverable(g, part)))
 	case v.action == actionDeliver:
 		n = len(c.msgs)

@@ -100,7 +100,8 @@ func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes in
 	msgs := make([]segment.Message, 0, limit)
 	for m := range p.CurrentTail().Messages(from) {
 		maxBytes -= int64(len(m.Payload))
-		if len(msgs) == limit || maxBytes < 0 && len(msgs) > 0 {
+		tooLarge := maxBytes < 0 && len(msgs) > 0
+		if len(msgs) == limit || tooLarge {
 			break
 		}
 		msgs = append(msgs, m)
@@ -130,22 +131,24 @@ func (c *candidate) awaitsRead() bool {
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
 // lease, so the messages behind its batch stay deliverable, and no other pop may report that there
 // are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several,
-// and may fail to read from the bucket or find no match.
+// and may fail to read from the bucket or find no match. A lease on jobs withholds no others.
 func (rd *popReader) countReads() {
-	for _, c := range rd.pop.picker.picked {
-		mayLeaveSome := rd.req.AutoAck || len(rd.pop.picker.picked) > 1 || c.cold || c.read.filtering != nil ||
-			c.jobs != nil
-		if mayLeaveSome && !rd.req.Pinned && !c.read.counted {
-			c.read.counted = true
-			delivery.Of(c.group).Reads.Begin()
+	picked := rd.pop.picker.picked
+	for _, c := range picked {
+		switch {
+		case c.jobs != nil:
+			rd.countRead(c)
+			rd.announceJobs(c)
+		case rd.req.AutoAck || len(picked) > 1 || c.cold || c.read.filtering != nil:
+			rd.countRead(c)
 		}
-		jobsLackMemory := c.jobs != nil && c == rd.pop.memory.lack.candidate
-		if jobsLackMemory {
-			rd.pop.memory.countAwaitedJobs(c)
-		}
-		if c.jobs.pending() || jobsLackMemory {
-			rd.shareReads(c)
-		}
+	}
+}
+
+func (rd *popReader) countRead(c *candidate) {
+	if !rd.req.Pinned && !c.read.counted {
+		c.read.counted = true
+		delivery.Of(c.group).Reads.Begin()
 	}
 }
 

@@ -147,7 +147,8 @@ func (w *popWait) clientGone() bool {
 		return true
 	default:
 	}
-	return (w.slept || w.filling || w.yielded) && w.req.StillThere != nil && !w.req.StillThere()
+	waited := w.slept || w.filling || w.yielded
+	return waited && w.req.StillThere != nil && !w.req.StillThere()
 }
 
 // PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an

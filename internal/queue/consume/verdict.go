@@ -12,6 +12,9 @@ type popVerdict struct {
 	unwanted   []segment.Message // those of them that have expired (FL44) or are cancelled (J6)
 	passesJobs bool              // the same for the candidate's jobsToPass
 	action     action
+
+	cutShort bool // the selection of jobs has ended early, so deliverable ones may lie behind it
+	unread   bool // it has ended for a read that the pop no longer makes
 }
 
 type action uint8
@@ -28,18 +31,14 @@ const (
 
 // prepare returns the verdict that follows from a candidate's own state, and leaves its messages in msgs. It moves no
 // cursor, so a pop calls it again after each read. maxBytes bounds the payloads, but one message is always allowed.
+//
+// This is where a pop chooses the kind of delivery. It does so each time, because the queue may be switched while the
+// pop reads (P11).
 func (cl *popClaim) prepare(c *candidate, maxBytes int64) popVerdict {
-	c.msgs = nil
-	cl.followDelivery(c)
-	switch a := cl.locate(c); {
-	case a != actionDeliver:
-		return popVerdict{action: a}
-	case c.jobs != nil:
-		return cl.pop.parallel.prepareJobs(c, maxBytes)
-	case c.pos.Cursor.Unconverted(c.partition):
-		return popVerdict{action: actionConvert}
+	if c.partition.Cursors.Find(c.group.ID).Parallel(c.partition) {
+		return cl.pop.parallel.prepare(c, maxBytes)
 	}
-	return cl.pop.ordered.prepareOrdered(c, maxBytes)
+	return cl.pop.ordered.prepare(c, maxBytes)
 }
 
 // room is what a response can still take.
@@ -75,7 +74,7 @@ func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 		c.max = min(c.max, left.partitions)
 	}
 	v := cl.prepare(c, left.payloadBytes)
-	if leavesJobs := c.jobs != nil && c.jobs.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {
+	if leavesJobs := v.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {
 		left.batch = 0 // the candidates after it may be less urgent (P4)
 	}
 	switch passesMany := len(v.unwanted) > 0 || v.passesJobs; {
