@@ -1,9 +1,6 @@
 package api
 
-import (
-	"queend/api/console"
-	"queend/api/internal/httpx"
-)
+import "queend/api/internal/httpx"
 
 // consoleRoutes serve the files of the web console. They are not part of the API, so they are not
 // among its routes or in /openapi.json, and they need neither a broker nor a tenant.
@@ -13,7 +10,7 @@ var _ = consoleRoutes.Add("GET /", httpx.Public, httpx.NoQueues, httpx.Plain(ser
 var _ = consoleRoutes.Add("GET /assets/*", httpx.Public, httpx.NoQueues, httpx.Plain(serveConsole))
 
 func serveConsole(r *httpx.Request) {
-	if !console.Serve(r.Ctx) {
+	if !embeddedConsole().serve(r.Ctx) {
 		r.NoSuchRoute()
 	}
 }

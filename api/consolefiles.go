@@ -1,7 +1,4 @@
-// Package console serves the web console, whose files are in the directory static and are compiled
-// into the program. The page calls only the public routes, with relative URLs, so it has no rights
-// of its own and also works under the path prefix of a proxy.
-package console
+package api
 
 import (
 	"crypto/sha256"
@@ -18,13 +15,17 @@ import (
 	"queend/api/internal/httpx"
 )
 
-//go:embed static
-var static embed.FS
+// consoleFS has the files of the web console. Its page calls only the public routes, with relative URLs, so it has
+// no rights of its own and also works under the path prefix of a proxy.
+//
+//go:embed console/static
+var consoleFS embed.FS
 
-// policy lets the page load only its own files and call only the broker, and makes the browser
+// consolePolicy lets the page load only its own files and call only the broker, and makes the browser
 // refuse to turn text into markup or code.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+	"require-trusted-types-for 'script'"
 
 // contentTypes lists the kinds of files that are served. Package mime is not used, because it
 // follows the settings of the machine.
@@ -35,32 +36,28 @@ var contentTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// file is a file of the console, ready to be sent.
-type file struct {
+// consoleFile is a file of the console, ready to be sent.
+type consoleFile struct {
 	contentType, etag string
 	plain, gzipped    []byte
 }
 
-// site holds files by the paths of their URLs.
-type site map[string]*file
+// consoleSite holds files by the paths of their URLs.
+type consoleSite map[string]*consoleFile
 
-// embedded loads the files when the first is requested, so that an unused console takes no memory.
-var embedded = sync.OnceValue(func() site {
-	s, err := load(static)
+// embeddedConsole loads the files when the first is requested, so that an unused console takes no memory.
+var embeddedConsole = sync.OnceValue(func() consoleSite {
+	s, err := loadConsole(consoleFS)
 	if err != nil {
 		panic(err) // an embedded file can always be read
 	}
 	return s
 })
 
-// Serve responds to a GET or HEAD of / or of a file under /assets/. For any other path it changes
-// nothing and returns false.
-func Serve(ctx *fasthttp.RequestCtx) bool { return embedded().serve(ctx) }
-
-func load(files fs.FS) (site, error) {
-	s := site{}
-	return s, fs.WalkDir(files, "static", func(name string, entry fs.DirEntry, err error) error {
-		url, contentType := strings.TrimPrefix(name, "static"), contentTypes[path.Ext(name)]
+func loadConsole(files fs.FS) (consoleSite, error) {
+	s := consoleSite{}
+	return s, fs.WalkDir(files, "console/static", func(name string, entry fs.DirEntry, err error) error {
+		url, contentType := strings.TrimPrefix(name, "console/static"), contentTypes[path.Ext(name)]
 		if err != nil || entry.IsDir() || contentType == "" {
 			return err
 		}
@@ -70,18 +67,21 @@ func load(files fs.FS) (site, error) {
 		plain, err := fs.ReadFile(files, name)
 		// The tag is weak, because it stands for both encodings.
 		sum := sha256.Sum256(plain)
-		s[url] = &file{contentType, fmt.Sprintf(`W/"%x"`, sum[:12]), plain, fasthttp.AppendGzipBytes(nil, plain)}
+		etag := fmt.Sprintf(`W/"%x"`, sum[:12])
+		s[url] = &consoleFile{contentType, etag, plain, fasthttp.AppendGzipBytes(nil, plain)}
 		return err
 	})
 }
 
-func (s site) serve(ctx *fasthttp.RequestCtx) bool {
+// serve responds to a GET or HEAD of / or of a file under /assets/. For any other path it changes
+// nothing and returns false.
+func (s consoleSite) serve(ctx *fasthttp.RequestCtx) bool {
 	f := s[string(ctx.URI().PathOriginal())]
 	if f == nil {
 		return false
 	}
 	h := &ctx.Response.Header
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Security-Policy", consolePolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cache-Control", "no-cache") // the names stay the same when the broker is upgraded

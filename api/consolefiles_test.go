@@ -1,4 +1,4 @@
-package console
+package api
 
 import (
 	"io/fs"
@@ -12,12 +12,14 @@ import (
 
 var script = strings.Repeat("export const a = 1;\n", 50)
 
-// get returns the response of a small site, or nil. headers are pairs of name and value.
-func get(t *testing.T, url string, headers ...string) *fasthttp.Response {
+// getFile returns the response of a small site, or nil. headers are pairs of name and value.
+func getFile(t *testing.T, url string, headers ...string) *fasthttp.Response {
 	t.Helper()
-	s, err := load(fstest.MapFS{
-		"static/index.html": {Data: []byte("<p>")}, "static/assets/views/a.js": {Data: []byte(script)},
-		"static/assets/a.css": {}, "static/assets/a.svg": {}, "static/assets/notes.txt": {},
+	s, err := loadConsole(fstest.MapFS{
+		"console/static/index.html":        {Data: []byte("<p>")},
+		"console/static/assets/views/a.js": {Data: []byte(script)},
+		"console/static/assets/a.css":      {}, "console/static/assets/a.svg": {},
+		"console/static/assets/notes.txt": {},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -39,31 +41,31 @@ func TestOnlyThePageAndItsAssetsAreServed(t *testing.T) {
 		"/assets/a.css": "text/css; charset=utf-8", "/assets/a.svg": "image/svg+xml",
 		"/assets/notes.txt": "", "/assets/views": "", "/assets/../index.html": "", "/assets/b.js": "",
 	} {
-		if got := get(t, url); (got == nil) != (want == "") || got != nil && string(got.Header.ContentType()) != want {
+		if got := getFile(t, url); (got == nil) != (want == "") || got != nil && string(got.Header.ContentType()) != want {
 			t.Errorf("%s: %v, want %q", url, got, want)
 		}
 	}
 }
 
 func TestAFileIsSentAgainOnlyIfItHasChanged(t *testing.T) {
-	tag := string(get(t, "/").Header.Peek("ETag"))
-	if got := get(t, "/", "If-None-Match", `"other", `+tag); got.StatusCode() != 304 || len(got.Body()) > 0 {
+	tag := string(getFile(t, "/").Header.Peek("ETag"))
+	if got := getFile(t, "/", "If-None-Match", `"other", `+tag); got.StatusCode() != 304 || len(got.Body()) > 0 {
 		t.Errorf("with its own tag: %v", got)
 	}
-	if got := get(t, "/assets/views/a.js", "If-None-Match", tag); string(got.Body()) != script {
+	if got := getFile(t, "/assets/views/a.js", "If-None-Match", tag); string(got.Body()) != script {
 		t.Errorf("with another tag: %v", got)
 	}
-	if got := get(t, "/", "If-None-Match", "*"); got.StatusCode() != 304 {
+	if got := getFile(t, "/", "If-None-Match", "*"); got.StatusCode() != 304 {
 		t.Errorf("with *: %v", got)
 	}
-	if got := get(t, "/", "If-Match", `"other"`); got.StatusCode() != 412 || len(got.Body()) > 0 {
+	if got := getFile(t, "/", "If-Match", `"other"`); got.StatusCode() != 412 || len(got.Body()) > 0 {
 		t.Errorf("with If-Match: %v", got)
 	}
 }
 
 func TestAFileIsCompressedForThoseWhoAcceptThat(t *testing.T) {
 	for accepted, want := range map[string]string{"": "", "br": "", "gzip;q=0": "", "br,GZIP": "gzip", "gzip; q=0.5, br": "gzip"} {
-		got := get(t, "/assets/views/a.js", "Accept-Encoding", accepted)
+		got := getFile(t, "/assets/views/a.js", "Accept-Encoding", accepted)
 		if body, err := got.BodyUncompressed(); err != nil || string(body) != script || string(got.Header.ContentEncoding()) != want {
 			t.Errorf("%q: %v, %v", accepted, err, &got.Header)
 		}
@@ -80,7 +82,7 @@ func FuzzGzipIsNeverChosenUnlessItIsNamed(f *testing.F) {
 }
 
 func TestEveryEmbeddedFileHasAContentType(t *testing.T) {
-	err := fs.WalkDir(static, ".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(consoleFS, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && contentTypes[path.Ext(name)] == "" {
 			t.Errorf("%s is compiled in, but never served", name)
 		}
