@@ -48,13 +48,17 @@ linters:
         # No entry may lie below another of its list, because depguard then misses packages.
         standalone: &layer
           list-mode: lax
-          files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/client/*.go",
+          files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/api/wire/*.go",
             "${base-path}/api/jsonscan/*.go", "${base-path}/internal/platform/*.go",
             "${base-path}/internal/textfile/*.go", "${base-path}/internal/typo/*.go",
             "${base-path}/internal/membudget/*.go", "${base-path}/internal/timer/crontab/*.go"]
           deny:
             - pkg: queend
               desc: the import runs against the layers; see Packages in ARCHITECTURE.md
+        client:
+          <<: *layer
+          files: ["!$test", "${base-path}/client/*.go"]
+          allow: [queend/api/wire]
         building-blocks:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go", "${base-path}/segment/*.go", "${base-path}/index/*.go",
@@ -126,7 +130,7 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/config/*.go", "${base-path}/internal/server/*.go",
             "${base-path}/internal/cli/**", "${base-path}/internal/transfer/*.go"]
-          allow: [queend$, queend/log, queend/client, queend/api$, queend/internal]
+          allow: [queend$, queend/log, queend/client, queend/api$, queend/api/wire, queend/internal]
         cmd:
           <<: *layer
           files: ["!$test", "${base-path}/cmd/**"]

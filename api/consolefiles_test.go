@@ -41,7 +41,12 @@ func TestOnlyThePageAndItsAssetsAreServed(t *testing.T) {
 		"/assets/a.css": "text/css; charset=utf-8", "/assets/a.svg": "image/svg+xml",
 		"/assets/notes.txt": "", "/assets/views": "", "/assets/../index.html": "", "/assets/b.js": "",
 	} {
-		if got := getFile(t, url); (got == nil) != (want == "") || got != nil && string(got.Header.ContentType()) != want {
+		contentType := ""
+		got := getFile(t, url)
+		if got != nil {
+			contentType = string(got.Header.ContentType())
+		}
+		if contentType != want {
 			t.Errorf("%s: %v, want %q", url, got, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"queend/api/internal/adminapi"
 	"queend/api/internal/ephemeralapi"
 	"queend/api/internal/streamapi"
+	"queend/api/wire"
 )
 
 // routeCase says who may call a route and what the route must do for them. It repeats the route's declaration on
@@ -40,7 +41,7 @@ const (
 var routeCases = map[string]routeCase{
 	"POST /api/v1/push": {
 		level: "WO", scope: refusesOther, body: `{"items":[` + pushOfMine + `,{"queue":":queue","payload":1}]}`,
-		unaudited: "traffic", doc: operation{id: "push", body: pushBody{}, ok: []pushResult{}, status: 201},
+		unaudited: "traffic", doc: operation{id: "push", body: pushBody{}, ok: []wire.PushResult{}, status: 201},
 	},
 	"GET /api/v1/pop/queue/:queue": {
 		level: "RW", scope: refusesOther, unaudited: "traffic",
@@ -57,17 +58,18 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/ack": {
 		level: "RW", scope: refusesOther, body: `{` + ackOfTeam + `}`, unaudited: "traffic",
-		doc: operation{id: "ack", body: ackBody{}, ok: []ackAnswer{}},
+		doc: operation{id: "ack", body: ackBody{}, ok: []wire.AckAnswer{}},
 	},
 	"POST /api/v1/ack/batch": {
 		level: "RW", scope: refusesOther, body: `{"consumerGroup":"g","acknowledgments":[{},{` + ackOfTeam + `}]}`,
-		unaudited: "traffic", doc: operation{id: "ackBatch", body: ackBatchBody{}, ok: []ackAnswer{}},
+		unaudited: "traffic", doc: operation{id: "ackBatch", body: ackBatchBody{}, ok: []wire.AckAnswer{}},
 	},
 	"POST /api/v1/lease/:leaseId/extend": {
 		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "extendLease", ok: extendAnswer{}},
 	},
 	"DELETE /api/v1/lease/:leaseId": {
-		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "releaseLease", ok: releaseAnswer{}},
+		level: "RW", scope: refusesOther, unaudited: "traffic",
+		doc: operation{id: "releaseLease", ok: wire.ReleaseAnswer{}},
 	},
 	"POST /api/v1/transaction": {
 		level: "RW", scope: refusesOther,
@@ -249,11 +251,11 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/fetch": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":"mine.q"},{"queue":":queue"}]}`,
-		unaudited: "only reads", doc: operation{id: "fetch", ok: fetchAnswer{}},
+		unaudited: "only reads", doc: operation{id: "fetch", ok: wire.FetchAnswer{}},
 	},
 	"POST /api/v1/fetch/offsets": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":":queue","timestamp":0}]}`,
-		unaudited: "only reads", doc: operation{id: "fetchOffsets", ok: offsetsAnswer{}},
+		unaudited: "only reads", doc: operation{id: "fetchOffsets", ok: wire.OffsetsAnswer{}},
 	},
 	"POST /api/v1/partitions/changed": {
 		level: "RO", scope: refusesOther, body: `{"entries":[{"queue":":queue"}]}`, unaudited: "only reads",
@@ -344,11 +346,11 @@ var routeCases = map[string]routeCase{
 	},
 	"GET /api/v1/ephemeral/pop": {
 		level: "RW", scope: refusesOther, query: "queue=:queue", unaudited: "traffic",
-		doc: operation{id: "popEphemeral", ok: ephemeralPopped{}},
+		doc: operation{id: "popEphemeral", ok: wire.EphemeralPopped{}},
 	},
 	"POST /api/v1/ephemeral/ack": {
 		level: "RW", scope: refusesOther, body: `{"queue":":queue","acks":[]}`, unaudited: "traffic",
-		doc: operation{id: "ackEphemeral", ok: ephemeralAcked{}},
+		doc: operation{id: "ackEphemeral", ok: wire.EphemeralAcked{}},
 	},
 	"POST /api/v1/ephemeral/configure": {
 		level: "RW", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "configureEphemeral", status: 201},

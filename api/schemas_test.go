@@ -13,6 +13,7 @@ import (
 	"queend"
 	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 )
 
 // schemas turns types into schemas. Named structs become components.
@@ -26,14 +27,14 @@ type schemas struct {
 // of returns the schema of a type as encoding/json marshals it.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch t {
-	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[httpx.ExactInstant](),
+	case reflect.TypeFor[moment](), reflect.TypeFor[wire.Instant](), reflect.TypeFor[wire.ExactInstant](),
 		reflect.TypeFor[adminapi.BucketTime]():
 		return map[string]any{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[queend.ID]():
 		return map[string]any{"type": "string", "format": "uuid"}
 	case reflect.TypeFor[httpx.Time]():
 		return map[string]any{"type": "string"} // a date alone is one too
-	case reflect.TypeFor[httpx.Rounded]():
+	case reflect.TypeFor[wire.Rounded]():
 		return map[string]any{"type": "number"}
 	case reflect.TypeFor[adminapi.Options](), reflect.TypeFor[someOptions]():
 		return s.options(t == reflect.TypeFor[adminapi.Options]())
@@ -73,16 +74,14 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 // publishedNames are the components that are not named after their Go types. Generated
 // clients use these names, so they must not change when a type is renamed.
 var publishedNames = map[string]string{
-	"JobView":              "Job",
-	"NoDeadLetter":         "NoLetter",
-	"NoDeadLetterToDelete": "NoLetterToDelete",
-	"DeadLetterDeleted":    "LetterDeleted",
-	"DeadLettersPurged":    "LettersPurged",
-	"DeadLettersReplayed":  "LettersReplayed",
-	"GoneDeadLetter":       "GoneLetter",
-	"SystemUsage":          "SystemFigures",
-	"Distribution":         "Spread",
-	"ByOperationqueendapiinternalhttpxRounded": "ByOperationqueendapitwo",
+	"NoDeadLetter":                    "NoLetter",
+	"NoDeadLetterToDelete":            "NoLetterToDelete",
+	"DeadLetterDeleted":               "LetterDeleted",
+	"DeadLettersPurged":               "LettersPurged",
+	"GoneDeadLetter":                  "GoneLetter",
+	"SystemUsage":                     "SystemFigures",
+	"Distribution":                    "Spread",
+	"ByOperationqueendapiwireRounded": "ByOperationqueendapitwo",
 }
 
 var notInNames = regexp.MustCompile(`\W`)
@@ -116,14 +115,23 @@ func (s *schemas) fields(t reflect.Type) map[string]any {
 		}
 		name, options, _ := strings.Cut(tag, ",")
 		optional := strings.Contains(options, "omit")
-		if s.inRequest && isDecoded(t) {
+		switch shown := f.Tag.Get("schema"); {
+		case shown == "-":
+			continue
+		case s.inRequest && isDecoded(t):
 			f.Type = s.sentAs(f, optional)
+		case shown != "" && isShared(t, f):
+			f.Type = s.shownAs(f)
 		}
 		if optional && f.Type.Kind() == reflect.Pointer && s.of(f.Type.Elem())["$ref"] != nil {
 			f.Type = f.Type.Elem() // nil is left out
 		}
 		schema := s.of(f.Type)
-		if words := f.Tag.Get("enum"); words != "" {
+		words := f.Tag.Get("enum")
+		if enum, ok := reflect.New(f.Type).Interface().(interface{ Enum() string }); ok {
+			words = enum.Enum()
+		}
+		if words != "" {
 			schema["enum"] = strings.Fields(words)
 		}
 		properties[name] = schema
@@ -158,7 +166,7 @@ func TestSchemasMatchEncodingJSON(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if fmt.Sprint(s.of(reflect.TypeFor[httpx.Rounded]())) != "map[type:number]" {
+	if fmt.Sprint(s.of(reflect.TypeFor[wire.Rounded]())) != "map[type:number]" {
 		t.Error("a rounded number is no number")
 	}
 }

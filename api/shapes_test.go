@@ -2,9 +2,10 @@ package api
 
 import "encoding/json"
 
-// The types in the files shapes*_test.go describe the bodies and responses that handlers read and write by hand.
-// The conformance suite validates real requests and responses against them. Their names become the names of
-// schemas in openapi.json, so renaming one needs an entry in publishedNames.
+// The types in the files shapes*_test.go describe the bodies and responses that handlers read and write by hand,
+// unless the client shares their type in package wire. The conformance suite validates real requests and responses
+// against them. Their names become the names of schemas in openapi.json, so renaming one needs an entry in
+// publishedNames.
 
 // moment is a time as text.
 type moment struct{}

@@ -39,19 +39,6 @@ type pushBody struct {
 	Items []pushedItem `json:"items"`
 }
 
-type pushResult struct {
-	Index       int       `json:"index"`
-	ID          queend.ID `json:"message_id"`
-	Transaction string    `json:"transaction_id"`
-	Queue       string    `json:"queueName"`
-	Status      string    `json:"status" enum:"queued duplicate buffered failed scheduled"`
-	TimerKey    string    `json:"timerKey,omitempty"`
-	DeliverAt   moment    `json:"deliverAt,omitzero"`
-	Offset      int64     `json:"offset,omitempty"`
-	Partition   string    `json:"partition,omitempty"`
-	Error       string    `json:"error,omitempty"`
-}
-
 type poppedMessage struct {
 	ID          queend.ID  `json:"id"`
 	Transaction string     `json:"transactionId"`
@@ -126,18 +113,6 @@ type ackBatchBody struct {
 	Acks  []ackItem `json:"acknowledgments"`
 }
 
-type ackAnswer struct {
-	Index       int     `json:"index"`
-	Transaction string  `json:"transactionId"`
-	Success     bool    `json:"success"`
-	Error       *string `json:"error"`
-	Released    bool    `json:"leaseReleased"`
-	DLQ         bool    `json:"dlq"`
-	Noop        bool    `json:"noop"`
-	Dropped     bool    `json:"dropped,omitempty"`
-	Conflated   int64   `json:"conflated,omitempty"`
-}
-
 type extendAnswer struct {
 	Lease    string  `json:"leaseId"`
 	Success  bool    `json:"success"`
@@ -153,12 +128,6 @@ type extendAnswer struct {
 type cancelledUnderLease struct {
 	TxnID     string    `json:"transactionId"`
 	Partition queend.ID `json:"partitionId"`
-}
-
-type releaseAnswer struct {
-	Lease    string `json:"leaseId"`
-	Success  bool   `json:"success"`
-	Released int    `json:"released"`
 }
 
 // txnOperation is an ack, or a push of items or of one item inline.

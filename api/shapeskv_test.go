@@ -1,6 +1,6 @@
 package api
 
-import "queend/api/internal/kvapi"
+import "queend/api/wire"
 
 // rejection is an error of the key-value, lock and timer routes. Code is set only by refusals that any
 // route may get.
@@ -99,7 +99,7 @@ type kvAnswer struct {
 }
 
 type kvNamespaces struct {
-	Namespaces []kvapi.KeyCount `json:"namespaces"`
+	Namespaces []wire.KeyCount `json:"namespaces"`
 }
 
 type kvListing struct {

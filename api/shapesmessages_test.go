@@ -3,6 +3,7 @@ package api
 import (
 	"queend"
 	"queend/api/internal/adminapi"
+	"queend/api/wire"
 )
 
 type storedMessage struct {
@@ -123,15 +124,15 @@ type deadLettersAnswer struct {
 }
 
 type replayAnswer struct {
-	Success   bool       `json:"success"`
-	Queue     string     `json:"queue"`
-	Partition string     `json:"partition"`
-	As        pushResult `json:"replayedAs"`
-	Removed   bool       `json:"dlqRowRemoved"`
-	Result    string     `json:"result" enum:"moved duplicate"`
-	Group     string     `json:"consumerGroup"`
-	ID        queend.ID  `json:"dlqId"`
-	Original  string     `json:"originalTransactionId"`
+	Success   bool            `json:"success"`
+	Queue     string          `json:"queue"`
+	Partition string          `json:"partition"`
+	As        wire.PushResult `json:"replayedAs"`
+	Removed   bool            `json:"dlqRowRemoved"`
+	Result    string          `json:"result" enum:"moved duplicate"`
+	Group     string          `json:"consumerGroup"`
+	ID        queend.ID       `json:"dlqId"`
+	Original  string          `json:"originalTransactionId"`
 }
 
 type replayRefusal struct {

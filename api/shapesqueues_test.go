@@ -3,7 +3,7 @@ package api
 import (
 	"queend"
 	"queend/api/internal/adminapi"
-	"queend/api/internal/httpx"
+	"queend/api/wire"
 )
 
 type configureRequest struct {
@@ -111,52 +111,52 @@ type tasksAnswer struct {
 
 // lagRow is a group on one partition as GET /consumer-groups/lagging lists it.
 type lagRow struct {
-	Group       string         `json:"consumer_group"`
-	Queue       string         `json:"queue_name"`
-	Partition   string         `json:"partition_name"`
-	PartitionID string         `json:"partition_id"`
-	Worker      *string        `json:"worker_id"`
-	Lag         int64          `json:"offset_lag"`
-	Seconds     int64          `json:"time_lag_seconds"`
-	Hours       float64        `json:"lag_hours"`
-	Oldest      *httpx.Instant `json:"oldest_unconsumed_at"`
-	Consumed    *httpx.Instant `json:"last_consumed_at"` // not kept: always null
+	Group       string        `json:"consumer_group"`
+	Queue       string        `json:"queue_name"`
+	Partition   string        `json:"partition_name"`
+	PartitionID string        `json:"partition_id"`
+	Worker      *string       `json:"worker_id"`
+	Lag         int64         `json:"offset_lag"`
+	Seconds     int64         `json:"time_lag_seconds"`
+	Hours       float64       `json:"lag_hours"`
+	Oldest      *wire.Instant `json:"oldest_unconsumed_at"`
+	Consumed    *wire.Instant `json:"last_consumed_at"` // not kept: always null
 }
 
 // groupPartition is one partition in GET /consumer-groups/:group.
 type groupPartition struct {
-	Partition    string         `json:"partition"`
-	Worker       *string        `json:"workerId"`
-	LastConsumed *httpx.Instant `json:"lastConsumedAt"` // not kept: always null
-	Consumed     int64          `json:"totalConsumed"`
-	Lag          int64          `json:"offsetLag"`
-	ForOthers    int64          `json:"reservedForOthers,omitempty"`
-	Seconds      int64          `json:"timeLagSeconds"`
-	Leased       bool           `json:"leaseActive"`
+	Partition    string        `json:"partition"`
+	Worker       *string       `json:"workerId"`
+	LastConsumed *wire.Instant `json:"lastConsumedAt"` // not kept: always null
+	Consumed     int64         `json:"totalConsumed"`
+	Lag          int64         `json:"offsetLag"`
+	ForOthers    int64         `json:"reservedForOthers,omitempty"`
+	Seconds      int64         `json:"timeLagSeconds"`
+	Leased       bool          `json:"leaseActive"`
 }
 
 // queuePartition is a partition in the detail of its queue.
 type queuePartition struct {
-	ID      string          `json:"id"`
-	Name    string          `json:"name"`
-	Created httpx.Instant   `json:"createdAt"`
-	Stats   adminapi.Counts `json:"stats"`
-	Oldest  *httpx.Instant  `json:"oldestMessage"`
-	Newest  *httpx.Instant  `json:"newestMessage"`
+	ID      string        `json:"id"`
+	Name    string        `json:"name"`
+	Created wire.Instant  `json:"createdAt"`
+	Stats   wire.Counts   `json:"stats"`
+	Oldest  *wire.Instant `json:"oldestMessage"`
+	Newest  *wire.Instant `json:"newestMessage"`
 }
 
 // statusPartition is a partition in the status of its queue.
 type statusPartition struct {
 	ID       string              `json:"id"`
 	Name     string              `json:"name"`
-	Created  httpx.Instant       `json:"createdAt"`
+	Created  wire.Instant        `json:"createdAt"`
 	Messages adminapi.FiveCounts `json:"messages"`
-	Stats    adminapi.Counts     `json:"stats"`
+	Stats    wire.Counts         `json:"stats"`
 	Cursor   struct {
 		Consumed int64 `json:"totalConsumed"`
 		Batches  int64 `json:"batchesConsumed"` // not kept: always 0
 	} `json:"cursor"`
-	Activity *httpx.Instant `json:"lastActivity"`
-	Oldest   *httpx.Instant `json:"oldestMessage"`
-	Newest   *httpx.Instant `json:"newestMessage"`
+	Activity *wire.Instant `json:"lastActivity"`
+	Oldest   *wire.Instant `json:"oldestMessage"`
+	Newest   *wire.Instant `json:"newestMessage"`
 }

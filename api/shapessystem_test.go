@@ -2,7 +2,7 @@ package api
 
 import (
 	"queend/api/internal/adminapi"
-	"queend/api/internal/httpx"
+	"queend/api/wire"
 )
 
 type healthAnswer struct {
@@ -32,9 +32,9 @@ type healthAnswer struct {
 		Error     string `json:"error"`
 	} `json:"failing,omitempty"`
 	Clock struct {
-		Offset     float64       `json:"offsetSeconds"`
-		LastStep   float64       `json:"lastStepSeconds,omitempty"`
-		LastStepAt httpx.Instant `json:"lastStepAt,omitempty"`
+		Offset     float64      `json:"offsetSeconds"`
+		LastStep   float64      `json:"lastStepSeconds,omitempty"`
+		LastStepAt wire.Instant `json:"lastStepAt,omitempty"`
 	} `json:"clock,omitzero"`
 	Reason string              `json:"reason,omitempty"`
 	Raft   adminapi.RaftHealth `json:"raft,omitzero"`

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"queend/api/wire"
 )
 
 // AckStatus is the outcome that an ack reports.
@@ -43,18 +45,6 @@ type Ack struct {
 // Ack returns an ack for m. group is the Group of the pop that delivered m.
 func (m Message) Ack(group string, status AckStatus) Ack {
 	return Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, LeaseID: m.LeaseID, Group: group, Status: status}
-}
-
-// Acked is the result of one Ack.
-type Acked struct {
-	TransactionID string
-	Success       bool
-	Error         string // the reason if Success is false
-	LeaseReleased bool
-	DeadLetter    bool `json:"dlq"`
-	Dropped       bool
-	Noop          bool // the message was completed before
-	Conflated     int64
 }
 
 // Ack sends one ack. If the broker rejects it, the error matches [ErrAckRejected].
@@ -148,7 +138,7 @@ func (c *Client) Release(ctx context.Context, leaseID string) error {
 
 // ReleasePartitions is Release that returns the number of partitions that the lease held.
 func (c *Client) ReleasePartitions(ctx context.Context, leaseID string) (int, error) {
-	var out struct{ Released int }
+	var out wire.ReleaseAnswer
 	err := c.exchange(ctx, true, http.MethodDelete, api("lease", leaseID), nil, &out)
 	return out.Released, err
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"queend/api/wire"
 	"queend/test/harness"
 )
 
@@ -242,7 +243,8 @@ func TestConfigureAndSeek(t *testing.T) {
 	r.is(err, ErrBadRequest)
 	moved, err := c.Seek(ctx, Seek{Queue: "q", Group: "g", ToEnd: true})
 	r.ok(err)
-	r.equal(moved, Moved{PartitionsUpdated: 2, GroupCreated: true})
+	r.equal(moved.PartitionsUpdated, 2)
+	r.equal(moved.SeekEffect, wire.SeekEffect{GroupCreated: true})
 	r.pop("g", "")
 	_, err = c.Seek(ctx, Seek{Queue: "q", Group: "g", Partition: "b", Time: time.Unix(1e9, 0)})
 	r.ok(err)

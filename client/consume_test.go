@@ -308,5 +308,5 @@ func TestRetryAfterOutlastsTheConsumer(t *testing.T) {
 	page, err := r.direct.GroupPartitions(t.Context(), PartitionQuery{Subscription: Subscription{Queue: "q"}})
 	r.ok(err)
 	p := page.Partitions[0]
-	r.equal([]any{p.State, p.Lag, p.RetryCount}, []any{"retry_delay", int64(1), int64(0)})
+	r.equal([]any{string(p.State), p.Lag, p.RetryCount}, []any{"retry_delay", int64(1), int64(0)})
 }

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"queend/api/wire"
 )
 
 // ephemeralNames returns the members of a body that name a queue, and a partition or group unless that is "".
@@ -48,14 +50,6 @@ type EphemeralPop struct {
 	AutoAck                 bool          // deliver at most once, without a lease
 }
 
-// EphemeralMessage is a message of an ephemeral queue.
-type EphemeralMessage struct {
-	ID        string          `json:"id"`
-	Partition string          `json:"partition"`
-	Attempts  int64           `json:"attempts"`
-	Payload   json.RawMessage `json:"payload"`
-}
-
 // PopEphemeral takes messages from an ephemeral queue.
 func (c *Client) PopEphemeral(ctx context.Context, p EphemeralPop) ([]EphemeralMessage, error) {
 	q := queryOf(map[string]string{"queue": p.Queue, "partition": p.Partition, "group": p.Group, "batch": numberText(p.Batch)})
@@ -66,7 +60,7 @@ func (c *Client) PopEphemeral(ctx context.Context, p EphemeralPop) ([]EphemeralM
 	if p.AutoAck {
 		q.Set("autoAck", "true")
 	}
-	out, err := get[struct{ Messages []EphemeralMessage }](ctx, c, api("ephemeral", "pop"), q)
+	out, err := get[wire.EphemeralPopped](ctx, c, api("ephemeral", "pop"), q)
 	return out.Messages, err
 }
 
@@ -76,12 +70,6 @@ type EphemeralAck struct {
 	Status string `json:"status,omitempty"` // "completed", the default, or "failed"
 }
 
-// EphemeralOutcome is the result of an EphemeralAck.
-type EphemeralOutcome struct {
-	ID      string `json:"id"`
-	Outcome string `json:"outcome"` // "acked", "redelivered", "stale" or "unknown"
-}
-
 // AckEphemeral returns one outcome for each ack. group is that of the pop.
 func (c *Client) AckEphemeral(ctx context.Context, queue, group string, acks ...EphemeralAck) ([]EphemeralOutcome, error) {
 	body, err := ephemeralNames(queue, "group", group)
@@ -89,7 +77,7 @@ func (c *Client) AckEphemeral(ctx context.Context, queue, group string, acks ...
 		return nil, err
 	}
 	body["acks"] = append([]EphemeralAck{}, acks...) // never null
-	out, err := post[struct{ Results []EphemeralOutcome }](ctx, c, false, api("ephemeral", "ack"), body)
+	out, err := post[wire.EphemeralAcked](ctx, c, false, api("ephemeral", "ack"), body)
 	return out.Results, err
 }
 

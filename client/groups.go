@@ -42,14 +42,6 @@ func (c *Client) deleteCursors(ctx context.Context, path string) (int, error) {
 	return out.DeletedPartitions, err
 }
 
-// PauseState says whether a group receives the messages of a queue.
-type PauseState struct {
-	Group  string `json:"consumerGroup"`
-	Queue  string `json:"queue"`
-	Paused bool   `json:"paused"`
-	Until  string `json:"until,omitempty"` // empty if the pause lasts until Resume
-}
-
 // Pause stops the deliveries to a group for d, rounded up to seconds, or until
 // [Client.Resume] if d is 0. Its workers can still ack what they hold.
 func (c *Client) Pause(ctx context.Context, s Subscription, d time.Duration) (PauseState, error) {
@@ -83,17 +75,6 @@ type Skip struct {
 	Offset       *int64 `json:"offset,omitempty"` // if set, the skip fails unless the next message has this offset
 	DeadLetter   bool   `json:"deadLetter"`       // keep the message as a dead letter
 	DryRun       bool   `json:"dryRun"`           // only report the message
-}
-
-// Skipped is the result of a Skip.
-type Skipped struct {
-	Group         string `json:"consumerGroup"`
-	Queue         string `json:"queue"`
-	Partition     string `json:"partition"`
-	Offset        int64  `json:"offset"`
-	TransactionID string `json:"transactionId"`
-	DeadLetterID  string `json:"deadLetterId,omitempty"`
-	DryRun        bool   `json:"dryRun"`
 }
 
 // Skip moves a group past one message.

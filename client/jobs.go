@@ -2,36 +2,29 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"iter"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
+
+	"queend/api/wire"
 )
 
-// JobState is the stage of a job for one group.
-type JobState string
-
-// The states of a job. Those from JobCompleted on are final.
+// The states of a job, which [wire.JobState] describes. Those from JobCompleted on are final.
 const (
-	JobScheduled JobState = "scheduled" // it is delayed, or its timer has not fired
-	JobWaiting   JobState = "waiting"
-	JobRunning   JobState = "running"
-	JobRetrying  JobState = "retrying" // it was delivered, and will be again
-	JobCompleted JobState = "completed"
-	JobFailed    JobState = "failed" // it has no retries left
-	JobExpired   JobState = "expired"
-	JobCancelled JobState = "cancelled"
-	JobSkipped   JobState = "skipped" // a seek, a skip or a filter has passed it
-	JobDone      JobState = "done"    // the group has passed it, and nothing says why
+	JobScheduled = wire.JobScheduled
+	JobWaiting   = wire.JobWaiting
+	JobRunning   = wire.JobRunning
+	JobRetrying  = wire.JobRetrying
+	JobCompleted = wire.JobCompleted
+	JobFailed    = wire.JobFailed
+	JobExpired   = wire.JobExpired
+	JobCancelled = wire.JobCancelled
+	JobSkipped   = wire.JobSkipped
+	JobDone      = wire.JobDone
 )
-
-// Final reports whether a job in this state runs again only after a seek or a replay.
-func (s JobState) Final() bool {
-	return !slices.Contains([]JobState{"", JobScheduled, JobWaiting, JobRunning, JobRetrying}, s)
-}
 
 // JobRef names a job, which is any message, by its queue and its transaction id.
 type JobRef struct {
@@ -40,49 +33,6 @@ type JobRef struct {
 	Group     string // needed if the queue has several, except to cancel the job for all
 
 	WithPayload bool // a look-up or a wait returns the payload too
-}
-
-// Job is what the broker knows of a job. What it does not know is zero.
-type Job struct {
-	ID        string   `json:"id"`
-	Queue     string   `json:"queue"`
-	Partition string   `json:"partition"`
-	Group     string   `json:"group"`
-	State     JobState `json:"state,omitempty"`
-
-	CancelRequested bool   `json:"cancelRequested,omitempty"` // it is running, and its worker should stop
-	Attempts        int64  `json:"attempts,omitempty"`
-	RetryCount      int64  `json:"retryCount,omitempty"` // the failures that were charged to the retry budget
-	Error           string `json:"error,omitempty"`
-	LastError       string `json:"lastError,omitempty"` // the worker's, if Error is the broker's
-	Worker          string `json:"worker,omitempty"`
-
-	CreatedAt      string `json:"createdAt,omitempty"`
-	StartedAt      string `json:"startedAt,omitempty"`
-	NextAttemptAt  string `json:"nextAttemptAt,omitempty"`
-	LeaseExpiresAt string `json:"leaseExpiresAt,omitempty"`
-	EndedAt        string `json:"endedAt,omitempty"`
-
-	Progress json.RawMessage `json:"progress,omitempty"`
-	Result   json.RawMessage `json:"result,omitempty"` // not in a JobPage
-	Payload  json.RawMessage `json:"payload,omitempty"`
-
-	// Message is the job's message, or its last replay, for as long as the queue retains it.
-	Message struct {
-		TransactionID string `json:"transactionId"`
-		Partition     string `json:"partition"`
-		PartitionID   string `json:"partitionId"`
-		Offset        int64  `json:"offset"`
-	} `json:"message,omitzero"`
-	DeadLetterID string `json:"deadLetterId,omitempty"`
-	TimerKey     string `json:"timerKey,omitempty"`
-
-	// Groups is set by [Client.CancelJob], for each group that the cancel concerns.
-	Groups []struct {
-		Group           string   `json:"group"`
-		State           JobState `json:"state"`
-		CancelRequested bool     `json:"cancelRequested,omitempty"`
-	} `json:"groups,omitempty"`
 }
 
 // maxJobsAtOnce is the broker's limit for the ids of one look-up.
@@ -97,7 +47,7 @@ func (ref JobRef) check() error {
 }
 
 // callJob makes a request to the route of a job, or to that of an action below it.
-func callJob[T interface{ fromBroker() bool }](
+func callJob[T Job | progressStored](
 	ctx context.Context, c *Client, ref JobRef, repeatable bool, action string, body any,
 ) (out T, err error) {
 	if err := ref.check(); err != nil {
@@ -114,7 +64,7 @@ func callJob[T interface{ fromBroker() bool }](
 	if err == nil {
 		err = reply.decode(method, path, &out)
 	}
-	if err != nil || out.fromBroker() {
+	if err != nil || fromBroker(out) {
 		return out, err
 	}
 	if method == http.MethodGet {
@@ -123,12 +73,16 @@ func callJob[T interface{ fromBroker() bool }](
 	return out, fmt.Errorf("%w: %w", ErrOutcomeUnknown, reply.foreign())
 }
 
-func (j Job) fromBroker() bool { return j.State != "" || len(j.Groups) > 0 }
-
 // progressStored is the response to the progress of a job.
 type progressStored struct{ Cancelled *bool }
 
-func (p progressStored) fromBroker() bool { return p.Cancelled != nil }
+// fromBroker reports whether a response has a member that the broker always sends.
+func fromBroker(response any) bool {
+	if job, ok := response.(Job); ok {
+		return job.State != "" || len(job.Groups) > 0
+	}
+	return response.(progressStored).Cancelled != nil
+}
 
 // Job looks up a job. If the broker does not know it, the error matches [ErrNotFound].
 func (c *Client) Job(ctx context.Context, ref JobRef) (Job, error) {
@@ -174,12 +128,7 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 		query.Set("wait", "true")
 		query.Set("timeout", strconv.FormatInt(wait.Milliseconds(), 10))
 	}
-	var out struct {
-		Jobs []struct {
-			Job
-			Incomplete bool
-		}
-	}
+	var out struct{ Jobs []Job }
 	reply, err := c.send(ctx, true, http.MethodPost, path, query, map[string]any{"ids": ids})
 	if err == nil {
 		err = reply.decode(http.MethodPost, path, &out)
@@ -190,14 +139,10 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 	if len(out.Jobs) != len(ids) {
 		return nil, fmt.Errorf("the broker returned %d jobs for %d ids", len(out.Jobs), len(ids))
 	}
-	jobs := make([]Job, 0, len(ids))
-	for i := range out.Jobs {
-		if i > 0 && out.Jobs[i].Incomplete {
-			break
-		}
-		jobs = append(jobs, out.Jobs[i].Job)
+	if i := slices.IndexFunc(out.Jobs[1:], func(j Job) bool { return j.Incomplete }); i >= 0 {
+		return out.Jobs[:1+i], nil
 	}
-	return jobs, nil
+	return out.Jobs, nil
 }
 
 // JobQuery selects a page of the jobs of a queue. It needs State, Counts or both.

@@ -113,12 +113,6 @@ func checkKV(ops []KVOp) error {
 	return nil
 }
 
-// KVNamespace is an entry in the list of namespaces.
-type KVNamespace struct {
-	Name string `json:"namespace"`
-	Keys int64  `json:"keys"` // includes expired keys that are not removed yet
-}
-
 // KVNamespaces lists the namespaces that have rows.
 func (c *Client) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
 	out, err := get[struct{ Namespaces []KVNamespace }](ctx, c, api("resources", "kv", "namespaces"), nil)

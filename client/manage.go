@@ -58,14 +58,6 @@ type Seek struct {
 	DryRun      bool      // only report the effect
 }
 
-// Moved is the result of a Seek.
-type Moved struct {
-	PartitionsUpdated int
-	GroupCreated      bool  // the group did not exist, so its name may be misspelled
-	Repeated          int64 // messages that the group receives again
-	Skipped           int64 // messages that it passes over
-}
-
 // Seek moves the cursors of a group and ends its leases on the partitions that it moves.
 func (c *Client) Seek(ctx context.Context, s Seek) (Moved, error) {
 	body := map[string]any{}

@@ -35,24 +35,6 @@ type Item struct {
 // nameHeader carries the name of a job.
 const nameHeader = "queen:job"
 
-// Pushed is the result of pushing one Item.
-type Pushed struct {
-	Index         int    `json:"index"`
-	MessageID     string `json:"message_id"`
-	TransactionID string `json:"transaction_id"`
-	QueueName     string `json:"queueName"`
-	Status        string `json:"status"`
-	Offset        *int64 `json:"offset,omitempty"`
-	Error         string `json:"error,omitempty"`
-
-	// A delayed item has these, the Status "scheduled" and no Offset.
-	TimerKey  string `json:"timerKey,omitempty"`
-	DeliverAt string `json:"deliverAt,omitempty"`
-
-	// Partition is set if the broker has chosen it, which it does for the jobs of a parallel queue.
-	Partition string `json:"partition,omitempty"`
-}
-
 // checkQueue refuses the empty name in a call that creates its queue. The broker accepts
 // that name, so a forgotten field would send messages where no consumer looks for them.
 func (c *Client) checkQueue(name string) error {

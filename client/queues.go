@@ -56,19 +56,6 @@ type QueuePurge struct {
 	Prefix    string    // instead of Partition, those whose names begin with it
 }
 
-// Purged is the result of a QueuePurge.
-type Purged struct {
-	Queue      string `json:"queue"`
-	DryRun     bool   `json:"dryRun"`
-	Messages   int64  `json:"messages"`
-	Partitions int64  `json:"partitions"`
-	// Before is set by a dry run. A purge with this time spares what was pushed after the count.
-	Before time.Time `json:"before,omitzero"`
-
-	TimersCancelled int64 `json:"timersCancelled,omitempty"`
-	TimersRemaining int64 `json:"timersRemaining,omitempty"` // they will push to the queue
-}
-
 // PurgeQueue removes messages, and keeps the queue, its groups and its dead letters. It
 // needs the role admin.
 func (c *Client) PurgeQueue(ctx context.Context, p QueuePurge) (Purged, error) {

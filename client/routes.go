@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"queend/api/wire"
 )
 
 // api builds a path below /api/v1.
@@ -165,15 +167,6 @@ func (c *Client) DeadLetters(ctx context.Context, f Filter, limit, offset int) (
 	return get[DeadLetters](ctx, c, api("dlq"), q)
 }
 
-// Replay is the outcome of a bulk replay.
-type Replay struct {
-	Matched    int64 `json:"matched"`
-	Replayed   int64 `json:"replayed"`
-	Duplicates int64 `json:"duplicates"`
-	Failed     int64 `json:"failed"`
-	Remaining  int64 `json:"remaining"`
-}
-
 // Replay moves up to limit dead letters back, oldest first.
 func (c *Client) Replay(ctx context.Context, f Filter, limit int, dryRun bool) (Replay, error) {
 	return c.ReplayMany(ctx, BulkReplay{Filter: f, Limit: limit, DryRun: dryRun})
@@ -248,13 +241,6 @@ type ImportedLetter struct {
 	OriginalID    string          `json:"originalId,omitempty"`
 }
 
-// Imported counts the items that an import created and those that already existed.
-type Imported struct {
-	Groups, Cursors, DeadLetters, Known int
-
-	Missed int64 // messages ahead of the new cursors that retention had removed already
-}
-
 // Import creates groups, cursors and dead letters in a queue.
 func (c *Client) Import(ctx context.Context, in Import) (Imported, error) {
 	var out Imported
@@ -323,34 +309,13 @@ type Position struct {
 	OriginalIDs bool `json:"originalIds,omitempty"` // a record that has no OriginalID gets its own id as that
 }
 
-// Record is a message read by offset.
-type Record struct {
-	Offset        int64           `json:"offset"`
-	TransactionID string          `json:"transactionId"`
-	Payload       json.RawMessage `json:"payload"`
-	Time          string          `json:"ts"`
-	Headers       json.RawMessage `json:"headers,omitempty"`
-	Priority      int             `json:"priority,omitempty"`
-	ExpiresAt     string          `json:"expiresAt,omitempty"`
-	OriginalID    string          `json:"originalId,omitempty"`
-}
-
-// Fetched is the result of reading at a Position. Error is the broker's error code.
-type Fetched struct {
-	Queue, Partition string
-	Records          []Record
-	HighWatermark    int64
-	LogStartOffset   int64
-	Error            string
-}
-
 // Fetch reads by offset. If there are no messages, it waits for at most wait.
 func (c *Client) Fetch(ctx context.Context, from []Position, wait time.Duration) ([]Fetched, error) {
 	body := map[string]any{"entries": from}
 	if wait > 0 {
 		body["maxWaitMs"], body["minBytes"] = wait.Milliseconds(), 1
 	}
-	out, err := post[struct{ Entries []Fetched }](ctx, c, true, api("fetch"), body)
+	out, err := post[wire.FetchAnswer](ctx, c, true, api("fetch"), body)
 	return out.Entries, err
 }
 
@@ -362,29 +327,14 @@ type Moment struct {
 	Time      string `json:"timestamp"`
 }
 
-// FoundOffset is the result for a Moment. Offset is nil if there is no such message.
-type FoundOffset struct {
-	Offset        *int64
-	HighWatermark int64
-	Error         string
-}
-
 // FindOffsets returns one result for each of the moments, in the same order.
 func (c *Client) FindOffsets(ctx context.Context, moments []Moment) ([]FoundOffset, error) {
-	var out struct{ Entries []FoundOffset }
+	var out wire.OffsetsAnswer
 	err := c.exchange(ctx, true, http.MethodPost, api("fetch", "offsets"), map[string]any{"entries": moments}, &out)
 	if err == nil && len(out.Entries) != len(moments) {
 		err = fmt.Errorf("%d offsets were found for %d partitions", len(out.Entries), len(moments))
 	}
 	return out.Entries, err
-}
-
-// Maintenance is the state of the two maintenance switches.
-type Maintenance struct {
-	MaintenanceMode    bool // pushes are buffered
-	PopMaintenanceMode bool
-	BufferedMessages   int64
-	Held               bool // retention and timers wait after a restore; see ReleaseHold
 }
 
 // Maintenance reads the switches. It needs the role admin.
@@ -413,22 +363,9 @@ func (c *Client) HasTenants(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// Overview holds the totals of the whole broker.
-type Overview struct {
-	Queues, Partitions int64
-	Messages           struct{ Total, Pending, Processing, DeadLetter int64 }
-	Throughput         struct{ IngestedPerSecond, ProcessedPerSecond float64 }
-}
-
 // Overview returns the totals of the broker.
 func (c *Client) Overview(ctx context.Context) (Overview, error) {
 	return get[Overview](ctx, c, api("resources", "overview"), nil)
-}
-
-// Work counts the messages pushed to and popped from a queue in a period.
-type Work struct {
-	QueueName                 string
-	PushMessages, PopMessages int64
 }
 
 // Workload returns the Work of each queue since a time, by queue name.

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"queend/api/wire"
 )
 
 // TimerOp schedules or cancels the timer that Queue and Key identify. Scheduling replaces a
@@ -164,18 +166,9 @@ func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
 	return get[TimerPage](ctx, c, path, queryOf(params))
 }
 
-// TimerQueue sums up the pending timers of a queue, which need not exist yet.
-type TimerQueue struct {
-	Queue         string `json:"queue"`
-	Timers        int64  `json:"timers"`
-	NextDeliverAt string `json:"nextDeliverAt"`
-	// EncryptionEnabled is the option of the queue. For a deleted queue it says how a timer will create it again.
-	EncryptionEnabled bool `json:"encryptionEnabled,omitempty"`
-}
-
 // TimerQueues lists the queues that have pending timers.
 func (c *Client) TimerQueues(ctx context.Context) ([]TimerQueue, error) {
-	out, err := get[struct{ Queues []TimerQueue }](ctx, c, api("resources", "timers"), nil)
+	out, err := get[wire.TimerQueues](ctx, c, api("resources", "timers"), nil)
 	return out.Queues, err
 }
 
@@ -185,16 +178,6 @@ type TimerSelection struct {
 	Prefix string    // of the key; empty means all
 	Before time.Time // only timers created before this time; zero means all
 	DryRun bool      // only count them
-}
-
-// TimersCancelled is the result of [Client.CancelTimers].
-type TimersCancelled struct {
-	Queue     string `json:"queue"`
-	DryRun    bool   `json:"dryRun"`
-	Cancelled int64  `json:"cancelled"`
-	Remaining int64  `json:"remaining"` // the other timers of the queue
-	// Before is set by a dry run. A selection with this time spares the timers created after the count.
-	Before time.Time `json:"before,omitzero"`
 }
 
 // CancelTimers cancels many timers. After an error some may be left, and the call can be made again. It

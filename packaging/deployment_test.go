@@ -19,6 +19,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/auth"
 	"queend/test/harness"
@@ -153,7 +154,7 @@ func checkDeployment(t *testing.T, pods []pod, readiness, liveness string) {
 				if err != nil || view.Spare != 1 || len(view.Members) != 3 || d.status(i, readiness) != http.StatusOK {
 					return false
 				}
-				id = view.ID
+				id = wire.OrZero(view.ID)
 			}
 			return true
 		})

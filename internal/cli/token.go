@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/internal/auth"
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
@@ -106,13 +107,13 @@ func tokenShowCommand(c *command.Console) *cli.Command {
 		}
 		queues := "all"
 		if who.Queues != nil {
-			queues = cmp.Or(command.QuoteEach(who.Queues), "none")
+			queues = cmp.Or(command.QuoteEach(*who.Queues), "none")
 		}
 		t := c.NewTable(nil)
-		t.Row("subject", command.OrDash(who.Subject))
+		t.Row("subject", command.OrDash(wire.OrZero(who.Subject)))
 		t.Row("roles", cmp.Or(strings.Join(who.Roles, ", "), "none"))
 		t.Row("queues", queues)
-		t.Row("expires", cmp.Or(who.ExpiresAt, "never"))
+		t.Row("expires", cmp.Or(wire.OrZero(who.ExpiresAt).String(), "never"))
 		t.Flush()
 		return exit.OK
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/remote"
 	"queend/internal/queue/consume"
@@ -108,7 +109,7 @@ func seeksSinceDeletion(r *remote.Remote, queue, group string) (seeks []seek, er
 	}
 	entries, err := sinceDeletion(r, queue, group, "group.seek")
 	for _, entry := range entries {
-		s := seek{partition: entry.Partition, parallel: parallel}
+		s := seek{partition: wire.OrZero(entry.Partition), parallel: parallel}
 		if err := json.Unmarshal(entry.Details, &s); err != nil {
 			return nil, err
 		}
@@ -128,13 +129,13 @@ func sinceDeletion(r *remote.Remote, queue, group string, actions ...string) (fo
 			if entry.Action == "queue.delete" {
 				return found, nil
 			}
-			if slices.Contains(actions, entry.Action) && entry.Group == group && !entry.Uncertain {
+			if slices.Contains(actions, entry.Action) && wire.OrZero(entry.Group) == group && !entry.Uncertain {
 				found = append(found, entry)
 			}
 		}
-		if page.NextAfter == "" {
+		if page.NextAfter == nil {
 			return found, nil
 		}
-		query.After = page.NextAfter
+		query.After = *page.NextAfter
 	}
 }

@@ -13,11 +13,11 @@ import (
 func TestWhatWasErasedAfterAMistakeIsNotRestored(t *testing.T) {
 	var all trail
 	for i, entry := range []client.AuditEntry{
-		{Action: "queue.erase", Partition: "earlier"}, {Action: "queue.delete"},
-		{Action: "queue.erase", Partition: "bolt"},
+		{Action: "queue.erase", Partition: new("earlier")}, {Action: "queue.delete"},
+		{Action: "queue.erase", Partition: new("bolt")},
 		{Action: "queue.erase", Details: json.RawMessage(`{"prefix":"acme/"}`)},
 	} {
-		entry.ID, entry.Time = fmt.Sprint(i+1), "2026-01-31T09:30:00Z"
+		entry.ID = fmt.Sprint(i + 1)
 		if entry.Details == nil {
 			entry.Details = json.RawMessage("{}")
 		}

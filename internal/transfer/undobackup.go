@@ -62,17 +62,17 @@ func (u *undo) awaitBackup(ctx context.Context) (status client.BucketStatus, err
 		if status, err = u.bucketStatus(ctx); err != nil {
 			return status, err
 		}
-		reaches, unknown := timeOfMember("reaches", status.Reaches)
-		if unknown == nil && present.IsZero() {
-			present = reaches.Add(time.Duration(status.LagSeconds * float64(time.Second)))
+		reaches, known := status.Reaches.Time(), status.Reaches != 0
+		if known && present.IsZero() {
+			present = reaches.Add(time.Duration(float64(status.LagSeconds) * float64(time.Second)))
 		}
 		switch {
-		case unknown == nil && !reaches.Before(present):
+		case known && !reaches.Before(present):
 			return status, nil
 		case status.Error != "":
 			u.Note("the backup is failing: %s", status.Error)
 			return status, nil
-		case unknown != nil && !status.Checking:
+		case !known && !status.Checking:
 			return status, nil
 		}
 		time.Sleep(backupPoll)
@@ -98,7 +98,10 @@ func (u *undo) leaseWaiter(ctx context.Context) func(time.Time) (time.Time, erro
 		if status.Error != "" {
 			return time.Time{}, fmt.Errorf("the backup cannot show what they complete: %s", status.Error)
 		}
-		return timeOfMember("reaches", status.Reaches)
+		if status.Reaches == 0 {
+			return time.Time{}, errors.New("the backup cannot show what they complete: it reaches no moment")
+		}
+		return status.Reaches.Time(), nil
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
@@ -42,9 +43,7 @@ func changeOf(entry *client.AuditEntry) (c change, err error) {
 	if c.number, err = strconv.ParseInt(entry.ID, 10, 64); err != nil {
 		return c, err
 	}
-	if c.moment, err = timeOfMember("time", entry.Time); err != nil {
-		return c, err
-	}
+	c.moment = entry.Time.Time()
 	return c, json.Unmarshal(entry.Details, &c.details)
 }
 
@@ -66,11 +65,12 @@ func (c *change) String() string {
 // erases reports whether an erasure covers a partition.
 func (c *change) erases(partition string, parallel bool) bool {
 	partition = cmp.Or(partition, state.DefaultPartition)
-	if c.Partition == "" {
+	erased := wire.OrZero(c.Partition)
+	if erased == "" {
 		return strings.HasPrefix(partition, c.details.Prefix)
 	}
-	inPool := parallel && state.InPoolNamed(partition, c.Partition)
-	return partition == c.Partition || inPool
+	inPool := parallel && state.InPoolNamed(partition, erased)
+	return partition == erased || inPool
 }
 
 // trailActions are the actions in a trail.
@@ -90,11 +90,11 @@ func (u *undo) readTrail(query client.AuditQuery) (found trail, err error) {
 			entry := &page.Entries[i]
 			number, err := strconv.ParseInt(entry.ID, 10, 64)
 			if err == nil && number <= known {
-				page.NextAfter = ""
+				page.NextAfter = nil
 				break
 			}
 			u.lastRead = max(u.lastRead, number)
-			if entry.Queue != u.queue || !slices.Contains(trailActions, entry.Action) {
+			if wire.OrZero(entry.Queue) != u.queue || !slices.Contains(trailActions, entry.Action) {
 				continue
 			}
 			c, err := changeOf(entry)
@@ -103,11 +103,11 @@ func (u *undo) readTrail(query client.AuditQuery) (found trail, err error) {
 			}
 			found = append(found, c)
 		}
-		if page.NextAfter == "" {
+		if page.NextAfter == nil {
 			slices.Reverse(found)
 			return found, nil
 		}
-		query.After = page.NextAfter
+		query.After = *page.NextAfter
 	}
 }
 

@@ -31,7 +31,7 @@ type undoneChange struct {
 func (u *undo) summary(sources []*source) undoSummary {
 	out := undoSummary{Queue: u.queue, DryRun: u.dryRun, Changes: []undoneChange{}, Order: undoOrder}
 	for _, s := range sources {
-		out.Changes = append(out.Changes, undoneChange{s.ID, s.Action, s.Time, s.counts})
+		out.Changes = append(out.Changes, undoneChange{s.ID, s.Action, s.Time.String(), s.counts})
 	}
 	return out
 }

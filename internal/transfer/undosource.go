@@ -17,6 +17,7 @@ import (
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"queend/api"
+	"queend/api/wire"
 	"queend/internal/backup/restore"
 	"queend/internal/broker"
 	"queend/internal/cli/command"
@@ -154,7 +155,7 @@ func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writ
 	}
 	ofOthers := b.Telemetry.Health().Undecryptable // the start has read samples of all queues
 	e := newExporter(r)
-	e.undo, e.onlyPartition, e.progress = f, s.Partition, p
+	e.undo, e.onlyPartition, e.progress = f, wire.OrZero(s.Partition), p
 	err = e.writeTo(out, u.queue)
 	lacksDeadLetters := e.deadEnvelopes > 0 && ofOthers > 0
 	if b.Telemetry.Health().Undecryptable > ofOthers || f.ciphertexts > 0 || lacksDeadLetters {

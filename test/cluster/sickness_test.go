@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/test/fusedisk"
 )
@@ -187,8 +188,9 @@ func (h *history) checkStatus(sick *member, s sickness) error {
 		if s.named && (counted || view.Spare >= len(h.members)-h.majority()) {
 			return fmt.Errorf("%w: %s says of %s (id %d): %+v", errUnnamed, m, sick, sick.id, view)
 		}
-		if view.Leader == 0 || view.Leader == sick.id {
-			return fmt.Errorf("no healthy member leads: %s says that the leader is %d, and %s is %d", m, view.Leader, sick, sick.id)
+		if leader := wire.OrZero(view.Leader); leader == 0 || leader == sick.id {
+			return fmt.Errorf("no healthy member leads: %s says that the leader is %d, and %s is %d", m, leader, sick,
+				sick.id)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/test/harness"
 )
@@ -16,11 +17,11 @@ func TestCL21_MembersAreAddedAndRemovedAndTheLeadMoves(t *testing.T) {
 	c := startCluster(t)
 	asked := c.find(c.Follower)
 	c.run(asked, 0, "member "+c.idOf(asked)+" at", "cluster", "transfer", c.idOf(asked))
-	if view := c.view(asked); view.Leader != view.Self || !view.Ready {
+	if view := c.view(asked); wire.OrZero(view.Leader) != view.Self || !view.Ready {
 		t.Fatalf("after the transfer: %+v", view)
 	}
 	c.run(asked, 0, "leads", "cluster", "transfer")
-	if view := c.view(asked); view.Leader == view.Self || !view.Ready {
+	if view := c.view(asked); wire.OrZero(view.Leader) == view.Self || !view.Ready {
 		t.Fatalf("after the transfer to any: %+v", view)
 	}
 
@@ -89,7 +90,7 @@ func TestCL24_RecoveryAsksFirstAndFoundsANewCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	survivor := c.find(c.Leader)
-	old := c.view(survivor).ID
+	old := *c.view(survivor).ID
 	c.Stop() // after a kill, opening the log would also rewrite its end, as a start does
 	before := filesOf(t, survivor.Data)
 	said := c.run(survivor, 2, "add -yes", "cluster", "recover")
@@ -113,7 +114,7 @@ func TestCL24_RecoveryAsksFirstAndFoundsANewCluster(t *testing.T) {
 		}
 	}
 	c.must(c.Start())
-	if c.view(survivor).ID == old {
+	if *c.view(survivor).ID == old {
 		t.Error("the cluster has kept its id")
 	}
 	c.checkMessages(c.find(c.Follower))
@@ -123,7 +124,7 @@ func TestCL24_ABackupThroughAFollowerRestoresAsASingleNodeAndAsANewCluster(t *te
 	t.Parallel()
 	c := startCluster(t)
 	follower, file := c.find(c.Follower), filepath.Join(t.TempDir(), "backup.tar")
-	old := c.view(follower).ID
+	old := *c.view(follower).ID
 	c.push(follower)
 	c.run(follower, 0, "", "backup", follower.URL, file)
 	c.Kill()
@@ -144,7 +145,7 @@ func TestCL24_ABackupThroughAFollowerRestoresAsASingleNodeAndAsANewCluster(t *te
 		}
 	}
 	c.must(c.Start())
-	if c.view(follower).ID == old {
+	if *c.view(follower).ID == old {
 		t.Error("the cluster has kept its id")
 	}
 	c.Members[0].Kill() // the others must have copied the restored messages

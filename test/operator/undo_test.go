@@ -147,7 +147,7 @@ func TestAMistakeIsUndoneUnderLoadAndThroughAChangeOfLeader(t *testing.T) {
 				leader, member := c.find(c.Leader), c.find(c.Follower)
 				c.await("a base", func() bool {
 					status, err := c.client(member).BucketStatus(t.Context())
-					return err == nil && status.Reaches != ""
+					return err == nil && status.Reaches != 0
 				})
 				c.run(member, exit.OK, "", "queue", "configure", "q", "-create", "delivery="+delivery)
 				tr := &traffic{

@@ -62,10 +62,10 @@ func awaitBackup(t *testing.T, c *client.Client, producers []*producer) (counts 
 	now := time.Now()
 	poll.WaitOn(t, func(poll.LogT) poll.Result {
 		s, err := c.BucketStatus(t.Context())
-		if reaches, _ := time.Parse(time.RFC3339Nano, s.Reaches); !reaches.After(now) { //nolint:errcheck // empty until there is a base
+		if !s.Reaches.Time().After(now) {
 			return poll.Continue("the backup has not caught up: %+v, %v", s, err)
 		}
-		assert.Equal(t, s.GapAt, "")
+		assert.Equal(t, s.GapAt.String(), "")
 		return poll.Success()
 	}, patience)
 	return counts
@@ -89,7 +89,7 @@ func offloadArchive(t *testing.T, c *client.Client) (payloads []string) {
 	_, err = c.Push(t.Context(), items)
 	assert.NilError(t, err)
 	poll.WaitOn(t, func(poll.LogT) poll.Result {
-		if s, err := c.BucketStatus(t.Context()); s.Offload == nil || s.Offload.ColdBytes == 0 {
+		if s, err := c.BucketStatus(t.Context()); s.Offload.ColdBytes == 0 {
 			return poll.Continue("nothing is offloaded: %+v, %v", s.Offload, err)
 		}
 		return poll.Success()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/internal/state"
@@ -16,7 +17,7 @@ import (
 type QueueLagRow struct {
 	Queue  string `json:"queueName"`
 	Popped int64  `json:"popCount"`
-	lags
+	wire.Lags
 	Backlog *int64     `json:"backlog"`
 	Minutes int64      `json:"bucketMinutes"`
 	At      BucketTime `json:"bucketTime"`
@@ -66,13 +67,13 @@ type QueueOps struct {
 	PartitionsCreated int64      `json:"partitionsCreated"`
 	PartitionsDeleted int64      `json:"partitionsDeleted"`
 	Partitions        int        `json:"partitionCount"` // current value
-	lags
-	PushRate  httpx.Rounded `json:"pushPerSecond"`
-	PopRate   httpx.Rounded `json:"popPerSecond"`
-	AckRate   httpx.Rounded `json:"ackPerSecond"`
-	EmptyRate httpx.Rounded `json:"emptyPerSecond"`
-	Parked    int           `json:"parkedCount"` // current value
-	Backlog   *int64        `json:"backlog"`
+	wire.Lags
+	PushRate  wire.Rounded `json:"pushPerSecond"`
+	PopRate   wire.Rounded `json:"popPerSecond"`
+	AckRate   wire.Rounded `json:"ackPerSecond"`
+	EmptyRate wire.Rounded `json:"emptyPerSecond"`
+	Parked    int          `json:"parkedCount"` // current value
+	Backlog   *int64       `json:"backlog"`
 }
 
 func (w *window) opsOf(q *inspect.QueueSeries, p *traffic.TrafficPoint) QueueOps {
@@ -81,7 +82,8 @@ func (w *window) opsOf(q *inspect.QueueSeries, p *traffic.TrafficPoint) QueueOps
 		At: w.bucketAt(p.At), Queue: q.Name, PushRequests: t.PushRequests, PushMessages: t.PushMessages, PopMessages: t.PopMessages,
 		PopEmpty: t.PopEmpty, AckRequests: t.AckRequests, AckSuccess: t.AckSuccess, AckFailed: t.AckFailed,
 		Transactions: t.Transactions, PartitionsCreated: t.PartitionsCreated, PartitionsDeleted: t.PartitionsDeleted,
-		Partitions: q.Partitions, lags: lagsOf(t), PushRate: w.perSecond(t.PushMessages), PopRate: w.perSecond(t.PopMessages),
+		Partitions: q.Partitions, Lags: lagsOf(t), PushRate: w.perSecond(t.PushMessages),
+		PopRate: w.perSecond(t.PopMessages),
 		AckRate: w.perSecond(ackMessages(t)), EmptyRate: w.perSecond(t.PopEmpty), Parked: q.Parked, Backlog: backlogOf(p),
 	}
 }
@@ -265,22 +267,10 @@ func (s *removals) rows() []retentionRow {
 	return rows
 }
 
-// workloadRow is the traffic of a queue in the window.
-type workloadRow struct {
-	Queue     string `json:"queueName"`
-	Namespace string `json:"namespace"`
-	Task      string `json:"task"`
-	Pushed    int64  `json:"pushMessages"`
-	Popped    int64  `json:"popMessages"`
-	Acked     int64  `json:"ackMessages"`
-	lags
-	Partitions int `json:"partitionCount"`
-}
-
 type workloadPage struct {
-	TimeRange timeRange     `json:"timeRange"`
-	Minutes   int64         `json:"bucketMinutes"`
-	Queues    []workloadRow `json:"queues"`
+	TimeRange timeRange          `json:"timeRange"`
+	Minutes   int64              `json:"bucketMinutes"`
+	Queues    []wire.WorkloadRow `json:"queues"`
 }
 
 var _ = Routes.Add("GET /api/v1/analytics/workload", httpx.ReadOnly, httpx.Filtered, httpx.Answer("history", workload),
@@ -293,13 +283,18 @@ func workload(ctx context.Context, r *httpx.Request) (*workloadPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := []workloadRow{}
+	rows := []wire.WorkloadRow{}
 	for i := range series {
 		q := &series[i]
 		t := &q.total
-		rows = append(rows, workloadRow{q.Name, q.Namespace, q.Task, t.PushMessages, t.PopMessages, ackMessages(t), lagsOf(t), q.Partitions})
+		rows = append(rows, wire.WorkloadRow{
+			QueueName: q.Name, Namespace: q.Namespace, Task: q.Task, PushMessages: t.PushMessages,
+			PopMessages: t.PopMessages, Acked: ackMessages(t), Lags: lagsOf(t), Partitions: q.Partitions,
+		})
 	}
-	slices.SortStableFunc(rows, func(x, y workloadRow) int { return cmp.Compare(y.Pushed+y.Popped, x.Pushed+x.Popped) })
+	slices.SortStableFunc(rows, func(x, y wire.WorkloadRow) int {
+		return cmp.Compare(y.PushMessages+y.PopMessages, x.PushMessages+x.PopMessages)
+	})
 	return &workloadPage{w.timeRange(), w.minutes, rows}, nil
 }
 

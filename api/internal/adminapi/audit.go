@@ -2,40 +2,20 @@ package adminapi
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strconv"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
-// auditEntry is one administrative change.
-type auditEntry struct {
-	ID        string             `json:"id"`
-	At        httpx.ExactInstant `json:"time"`
-	Action    string             `json:"action"`
-	Subject   *string            `json:"subject"`
-	Address   string             `json:"address"`
-	Request   string             `json:"requestId"`
-	Queue     *string            `json:"queue"`
-	Group     *string            `json:"consumerGroup"`
-	Partition *string            `json:"partition"`
-	Details   json.RawMessage    `json:"details"`
-	Uncertain bool               `json:"uncertain,omitempty"`
-}
-
-type auditPage struct {
-	Entries []auditEntry `json:"entries"`
-	Next    *string      `json:"nextAfter"`
-}
-
 var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Answer("audit", listAudit),
 	httpx.Params("action subject queue consumerGroup from:time to:time limit:integer after"))
 
-func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
+func listAudit(ctx context.Context, r *httpx.Request) (*wire.AuditPage, error) {
 	q := &r.Query
 	filter := inspect.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
@@ -56,15 +36,16 @@ func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := auditPage{Entries: make([]auditEntry, len(found.Entries))}
+	page := wire.AuditPage{Entries: make([]wire.AuditEntry, len(found.Entries))}
 	for i, a := range found.Entries {
-		page.Entries[i] = auditEntry{
-			strconv.FormatInt(a.Number, 10), httpx.ExactInstant(r.Clock().Wall(a.At)), a.Action, a.Subject, a.Address,
-			a.Request, a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
+		page.Entries[i] = wire.AuditEntry{
+			ID: strconv.FormatInt(a.Number, 10), Time: wire.ExactInstant(r.Clock().Wall(a.At)), Action: a.Action,
+			Subject: a.Subject, Address: a.Address, RequestID: a.Request, Queue: a.Queue, Group: a.Group,
+			Partition: a.Partition, Details: a.Details, Uncertain: a.Uncertain,
 		}
 	}
 	if found.Next > 0 {
-		page.Next = new(strconv.FormatInt(found.Next, 10))
+		page.NextAfter = new(strconv.FormatInt(found.Next, 10))
 	}
 	return &page, nil
 }

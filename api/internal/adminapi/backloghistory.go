@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/inspect"
 	"queend/internal/state"
@@ -16,11 +17,11 @@ type backlogHistoryPage struct {
 }
 
 type backlogPoint struct {
-	Time        httpx.Instant `json:"time"`
-	PushRate    httpx.Rounded `json:"pushPerSecond"`
-	ConsumeRate httpx.Rounded `json:"consumePerSecond"`
-	FailedRate  httpx.Rounded `json:"failedPerSecond"`
-	Backlog     *int64        `json:"backlog"`
+	Time        wire.Instant `json:"time"`
+	PushRate    wire.Rounded `json:"pushPerSecond"`
+	ConsumeRate wire.Rounded `json:"consumePerSecond"`
+	FailedRate  wire.Rounded `json:"failedPerSecond"`
+	Backlog     *int64       `json:"backlog"`
 }
 
 // maxHistoryDays bounds the period, because every bucket of it has a point.
@@ -101,10 +102,10 @@ func (s *historySum) points(w *window, end int64) []backlogPoint {
 	backlog, known := int64(0), s.queues == 0
 	for i, b := range s.buckets {
 		at := s.start + int64(i)*s.step
-		seconds := httpx.Rounded(max(min(s.step, end-at), state.Second)) / httpx.Rounded(state.Second)
+		seconds := wire.Rounded(max(min(s.step, end-at), state.Second)) / wire.Rounded(state.Second)
 		points[i] = backlogPoint{
-			Time: httpx.Instant(w.bucketAt(at)), PushRate: httpx.Rounded(b.pushed) / seconds,
-			ConsumeRate: httpx.Rounded(b.consumed) / seconds, FailedRate: httpx.Rounded(b.failed) / seconds,
+			Time: wire.Instant(w.bucketAt(at)), PushRate: wire.Rounded(b.pushed) / seconds,
+			ConsumeRate: wire.Rounded(b.consumed) / seconds, FailedRate: wire.Rounded(b.failed) / seconds,
 		}
 		backlog, known = backlog+b.change, known || b.known
 		if known {

@@ -4,23 +4,13 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 )
 
-// Counts are the message counts by state. Failed is always null, because a failed message is either
-// pending again or a dead letter.
-type Counts struct {
-	Total      int64  `json:"total"`
-	Pending    int64  `json:"pending"`
-	Processing int64  `json:"processing"`
-	Completed  int64  `json:"completed"`
-	Failed     *int64 `json:"failed"`
-	DeadLetter int64  `json:"deadLetter"`
-}
-
-func CountsOf(c inspect.MessageCounts) Counts {
-	return Counts{
+func CountsOf(c inspect.MessageCounts) wire.Counts {
+	return wire.Counts{
 		Total: c.Total, Pending: c.Pending, Processing: c.Processing, Completed: c.Completed, DeadLetter: c.DeadLetter,
 	}
 }
@@ -29,7 +19,8 @@ func CountsOf(c inspect.MessageCounts) Counts {
 // share.
 func OpenPartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
 	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
-	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", clock.Wall(p.Created), httpx.LayoutMillis)
+	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", clock.Wall(p.Created),
+		wire.LayoutMillis)
 }
 
 func ClosePartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
@@ -37,7 +28,7 @@ func ClosePartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []b
 		if timestamp != nil {
 			timestamp = new(clock.CreatedAt(p.ID, *timestamp))
 		}
-		dst = httpx.AppendTimeOrNull(dst, key, timestamp, httpx.LayoutMillis)
+		dst = httpx.AppendTimeOrNull(dst, key, timestamp, wire.LayoutMillis)
 	}
 	add("oldestMessage", p.Oldest)
 	add("newestMessage", p.Newest)

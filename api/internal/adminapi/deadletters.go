@@ -12,6 +12,7 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
@@ -77,10 +78,10 @@ func appendDeadLetter(dst []byte, clock broker.Clock, l *deadletter.DeadLetter) 
 	dst = httpx.AppendRaw(dst, "data", l.Payload)
 	dst = httpx.AppendNull(dst, "producerSub")
 	// Clients expect createdAt to be the time of the failure.
-	dst = httpx.AppendTime(dst, "createdAt", clock.Wall(l.FailedAt), httpx.LayoutMillis)
-	dst = httpx.AppendTime(dst, "failedAt", clock.Wall(l.FailedAt), httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "createdAt", clock.Wall(l.FailedAt), wire.LayoutMillis)
+	dst = httpx.AppendTime(dst, "failedAt", clock.Wall(l.FailedAt), wire.LayoutMillis)
 	dst = httpx.AppendInt(dst, "offset", int64(l.Offset))
-	dst = httpx.AppendTime(dst, "enqueuedAt", clock.CreatedAt(l.PartitionUUID, l.EnqueuedAt), httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "enqueuedAt", clock.CreatedAt(l.PartitionUUID, l.EnqueuedAt), wire.LayoutMillis)
 	dst = httpx.AppendInt(dst, "attempts", l.Attempts)
 	dst = httpx.AppendTextIf(dst, "originalProducerSub", l.HasProducer, l.Producer)
 	if l.LastError != "" {
@@ -260,15 +261,6 @@ func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*deadLettersPurged
 	return &out, nil
 }
 
-type deadLettersReplayed struct {
-	Success    bool `json:"success"`
-	Matched    int  `json:"matched"`
-	Replayed   int  `json:"replayed"`
-	Duplicates int  `json:"duplicates"`
-	Failed     int  `json:"failed"`
-	Remaining  int  `json:"remaining"`
-}
-
 type bulkReplayBody struct {
 	Queue     *string     `json:"queue"`
 	Group     string      `json:"consumerGroup,omitempty" body:"filter"`
@@ -286,7 +278,7 @@ var _ = Routes.Add("POST /api/v1/dlq/replay", httpx.ReadWrite, httpx.ByHandler,
 	httpx.Audit{Action: "dlq.replay", Details: deadLetterDetails + " onlyGroup replayed", Effect: "replayed"})
 
 // replayDeadLetters follows rule A4.
-func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBody) (*deadLettersReplayed, error) {
+func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBody) (*wire.LettersReplayed, error) {
 	switch {
 	case body.Queue == nil:
 		return nil, httpx.Invalid("queue is required")
@@ -307,7 +299,10 @@ func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBo
 	if err != nil {
 		return nil, replayRefused(r, err)
 	}
-	return &deadLettersReplayed{true, sum.Matched, sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining}, nil
+	return &wire.LettersReplayed{
+		Success: true, Matched: int64(sum.Matched), Replayed: int64(sum.Replayed), Duplicates: int64(sum.Duplicates),
+		Failed: int64(sum.Failed), Remaining: int64(sum.Remaining),
+	}, nil
 }
 
 type replayBody struct {

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
@@ -17,16 +17,6 @@ import (
 // The routes in this file discard messages that were not consumed. They reject a null member,
 // because that is usually a value which the client failed to compute, and leaving it out would
 // discard more than was meant.
-
-type queuePurged struct {
-	Success    bool   `json:"success"`
-	Queue      string `json:"queue"`
-	DryRun     bool   `json:"dryRun"`
-	Messages   int64  `json:"messages"`
-	Partitions int    `json:"partitions"`
-	Before     string `json:"before,omitempty"` // of a dry run
-	QueueTimers
-}
 
 type purgeRequest struct {
 	Timers    bool        `json:"timers,omitempty" body:"null"`
@@ -41,7 +31,7 @@ var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly
 	httpx.Audit{Action: "queue.purge", Details: "partition prefix before messages partitions timersCancelled dryRun",
 		Effect: "messages timersCancelled"})
 
-func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*queuePurged, error) {
+func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*wire.QueuePurged, error) {
 	if body.Timers && body.Partition != nil {
 		return nil, httpx.Invalid(
 			"timers cannot be combined with partition, because it cancels the timers of all partitions")
@@ -68,25 +58,18 @@ func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*que
 		return nil, err
 	}
 	res, err := r.Broker.Admin.Purge(ctx, req)
-	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Code == engine.CodeNotFound && settled.Cancelled > 0 {
+	refusal, ok := errors.AsType[*engine.Refusal](err)
+	if ok && refusal.Code == engine.CodeNotFound && settled.TimersCancelled > 0 {
 		res.Before, err = before, nil // only a firing would have created the queue
 	}
-	out := queuePurged{true, req.Queue, req.DryRun, res.Messages, res.Partitions, "", settled}
+	out := wire.QueuePurged{
+		Success: true, Queue: req.Queue, DryRun: req.DryRun, Messages: res.Messages, Partitions: res.Partitions,
+		QueueTimers: settled,
+	}
 	if req.DryRun {
-		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
+		out.Before = wire.ExactInstant(res.Before)
 	}
 	return &out, err
-}
-
-type messageSkipped struct {
-	Success    bool    `json:"success"`
-	Group      string  `json:"consumerGroup"`
-	Queue      string  `json:"queue"`
-	Partition  string  `json:"partition"`
-	Offset     int64   `json:"offset"`
-	TxnID      *string `json:"transactionId"` // null if the message is damaged
-	DeadLetter *string `json:"deadLetterId"`
-	DryRun     bool    `json:"dryRun"`
 }
 
 type skipRequest struct {
@@ -99,7 +82,7 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions
 	httpx.ByPath, httpx.AnswerBody("skip", skipMessage), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
 
-func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*messageSkipped, error) {
+func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*wire.MessageSkipped, error) {
 	req := admin.SkipRequest{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), state.DefaultPartition),
 		Offset: (*queend.Offset)(body.Offset), DeadLetter: body.DeadLetter, DryRun: body.DryRun,
@@ -108,15 +91,15 @@ func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*mes
 	if err != nil {
 		return nil, err
 	}
-	out := messageSkipped{
+	out := wire.MessageSkipped{
 		Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset),
 		DryRun: req.DryRun,
 	}
 	if res.TxnID != nil {
-		out.TxnID = new(string(res.TxnID))
+		out.TransactionID = new(string(res.TxnID))
 	}
 	if !res.DeadLetter.IsZero() {
-		out.DeadLetter = new(res.DeadLetter.String())
+		out.DeadLetterID = new(res.DeadLetter.String())
 	}
 	return &out, nil
 }

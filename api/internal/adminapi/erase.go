@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/queue/erase"
 )
 
@@ -14,20 +15,6 @@ type eraseRequest struct {
 	DryRun    bool    `json:"dryRun,omitempty" body:"null"`
 }
 
-type queueErased struct {
-	Success     bool   `json:"success"`
-	Queue       string `json:"queue"`
-	DryRun      bool   `json:"dryRun"`
-	Erasure     string `json:"erasure,omitempty"` // its id, except in a dry run
-	Partitions  int64  `json:"partitions"`
-	Messages    int64  `json:"messages"`
-	DeadLetters int64  `json:"deadLetters"`
-	Timers      int64  `json:"timers"`
-	Results     int64  `json:"results"`
-	Traces      int64  `json:"traces"`
-	Partial     bool   `json:"partial,omitempty"` // not all could be counted
-}
-
 var _ = Routes.Add("POST /api/v1/resources/queues/:queue/erase", httpx.AdminOnly, httpx.ByPath,
 	httpx.AnswerBody("erase", eraseQueue), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{
@@ -35,7 +22,7 @@ var _ = Routes.Add("POST /api/v1/resources/queues/:queue/erase", httpx.AdminOnly
 		Details: "partition prefix erasure partitions messages deadLetters timers results traces dryRun",
 	})
 
-func eraseQueue(ctx context.Context, r *httpx.Request, body *eraseRequest) (*queueErased, error) {
+func eraseQueue(ctx context.Context, r *httpx.Request, body *eraseRequest) (*wire.QueueErased, error) {
 	prefix, err := prefixOf(body.Partition, body.Prefix)
 	if err != nil {
 		return nil, err
@@ -44,7 +31,7 @@ func eraseQueue(ctx context.Context, r *httpx.Request, body *eraseRequest) (*que
 		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Prefix: prefix, DryRun: body.DryRun,
 	}
 	res, err := r.Broker.Eraser.Erase(ctx, req)
-	out := queueErased{
+	out := wire.QueueErased{
 		Success: true, Queue: req.Queue, DryRun: req.DryRun, Partitions: res.Partitions, Messages: res.Messages,
 		DeadLetters: res.DeadLetters, Timers: res.Timers, Results: res.Results, Traces: res.Traces,
 		Partial: res.Partial,
@@ -66,35 +53,23 @@ func prefixOf(partition, prefix *string) (string, error) {
 	return *prefix, nil
 }
 
-type erasureStatus struct {
-	Done        bool            `json:"done"`
-	Doing       string          `json:"doing,omitempty"`
-	Pending     []erasingMember `json:"pending"`
-	BucketUntil *httpx.Instant  `json:"bucketUntil"` // null without a bucket
-}
-
-type erasingMember struct {
-	ID        uint64 `json:"id,omitempty"` // not of a single node, like the address
-	Address   string `json:"address,omitempty"`
-	Reachable bool   `json:"reachable"`
-	Doing     string `json:"doing,omitempty"`
-}
-
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/erasures/:erasure", httpx.AdminOnly, httpx.ByPath,
 	httpx.Answer("erasure", showErasure), httpx.Strict)
 
-func showErasure(ctx context.Context, r *httpx.Request) (*erasureStatus, error) {
+func showErasure(ctx context.Context, r *httpx.Request) (*wire.ErasureStatus, error) {
 	id, err := strconv.ParseInt(r.Param("erasure"), 10, 64)
 	if err != nil {
 		return nil, httpx.Invalid("the id of an erasure is the number that its request has returned")
 	}
 	status, err := r.Broker.Eraser.Status(ctx, r.Tenant, r.Param("queue"), id)
-	out := erasureStatus{Done: status.Done, Doing: status.Doing, Pending: []erasingMember{}}
+	out := wire.ErasureStatus{Done: status.Done, Doing: status.Doing, Pending: []wire.ErasingMember{}}
 	for _, m := range status.Pending {
-		out.Pending = append(out.Pending, erasingMember{m.ID, m.Address, m.Reachable, m.Doing})
+		out.Pending = append(out.Pending, wire.ErasingMember{
+			ID: m.ID, Address: m.Address, Reachable: m.Reachable, Doing: m.Doing,
+		})
 	}
 	if status.BucketUntil != 0 {
-		out.BucketUntil = new(httpx.Instant(status.BucketUntil))
+		out.BucketUntil = new(wire.Instant(status.BucketUntil))
 	}
 	return &out, err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
@@ -136,13 +137,13 @@ func deleteFlow(ctx context.Context, r *httpx.Request) (*flowDeleted, error) {
 }
 
 type flowKey struct {
-	Key      string         `json:"key"`
-	Ready    int            `json:"ready"`
-	Leased   int            `json:"leased"`
-	Tokens   *int           `json:"tokens"` // null without a rate
-	HeldBy   *string        `json:"heldBy"`
-	Until    *httpx.Instant `json:"until"` // null unless the hold ends by itself
-	Override limitsShown    `json:"override,omitzero"`
+	Key      string        `json:"key"`
+	Ready    int           `json:"ready"`
+	Leased   int           `json:"leased"`
+	Tokens   *int          `json:"tokens"` // null without a rate
+	HeldBy   *string       `json:"heldBy"`
+	Until    *wire.Instant `json:"until"` // null unless the hold ends by itself
+	Override limitsShown   `json:"override,omitzero"`
 }
 
 func showKey(clock broker.Clock, k *admin.FlowKey) *flowKey {
@@ -154,7 +155,7 @@ func showKey(clock broker.Clock, k *admin.FlowKey) *flowKey {
 		out.HeldBy = new(string(k.HeldBy))
 	}
 	if k.Until != 0 {
-		out.Until = new(httpx.Instant(clock.Wall(k.Until)))
+		out.Until = new(wire.Instant(clock.Wall(k.Until)))
 	}
 	return out
 }

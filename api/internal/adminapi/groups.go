@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 	"queend/internal/state"
@@ -19,21 +20,21 @@ func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), state
 
 // GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
 type GroupRow struct {
-	Name              string         `json:"name"`
-	Topics            []string       `json:"topics"`
-	Queue             string         `json:"queueName"`
-	Members           int            `json:"members"`
-	Cursors           int            `json:"partitionCursors"`
-	PartitionsWithLag int            `json:"partitionsWithLag"`
-	TotalLag          int64          `json:"totalLag"`
-	MaxTimeLag        int64          `json:"maxTimeLag"`
-	State             string         `json:"state"`
-	Storage           string         `json:"storage"`
-	Mode              string         `json:"subscriptionMode"`
-	Since             *httpx.Instant `json:"subscriptionTimestamp"`
-	Created           httpx.Instant  `json:"subscriptionCreatedAt"`
-	Conflation        bool           `json:"conflation"`
-	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
+	Name              string        `json:"name"`
+	Topics            []string      `json:"topics"`
+	Queue             string        `json:"queueName"`
+	Members           int           `json:"members"`
+	Cursors           int           `json:"partitionCursors"`
+	PartitionsWithLag int           `json:"partitionsWithLag"`
+	TotalLag          int64         `json:"totalLag"`
+	MaxTimeLag        int64         `json:"maxTimeLag"`
+	State             string        `json:"state"`
+	Storage           string        `json:"storage"`
+	Mode              string        `json:"subscriptionMode"`
+	Since             *wire.Instant `json:"subscriptionTimestamp"`
+	Created           wire.Instant  `json:"subscriptionCreatedAt"`
+	Conflation        bool          `json:"conflation"`
+	Consumers         int           `json:"consumers"` // parked pops; members counts cursors
 
 	// The filter as text, and in the list form. Only the latter can express every filter.
 	Where      string          `json:"where,omitempty"`
@@ -112,7 +113,8 @@ func appendLagRow(dst []byte, clock broker.Clock, l *inspect.LagRow) []byte {
 	dst = httpx.AppendInt(dst, "offset_lag", l.Lag)
 	dst = httpx.AppendInt(dst, "time_lag_seconds", seconds)
 	dst = httpx.AppendFloat(httpx.AppendKey(dst, "lag_hours"), math.Round(float64(seconds)/36)/100)
-	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", httpx.WallOrNil(clock, l.OldestUnconsumed), httpx.LayoutMillis)
+	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", httpx.WallOrNil(clock, l.OldestUnconsumed),
+		wire.LayoutMillis)
 	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/cluster"
 	"queend/internal/engine"
 	"queend/internal/inspect"
@@ -117,7 +118,7 @@ func appendClock(dst []byte, s engine.ClockStatus) []byte {
 	dst = httpx.AppendFloat(append(httpx.AppendKey(dst, "clock"), `{"offsetSeconds":`...), float64(s.Offset)/1e6)
 	if s.LastStepAt != 0 {
 		dst = httpx.AppendFloat(httpx.AppendKey(dst, "lastStepSeconds"), float64(s.LastStep)/1e6)
-		dst = httpx.AppendTime(dst, "lastStepAt", s.LastStepAt, httpx.LayoutMillis)
+		dst = httpx.AppendTime(dst, "lastStepAt", s.LastStepAt, wire.LayoutMillis)
 	}
 	return append(dst, '}')
 }

@@ -9,22 +9,13 @@ import (
 	"queend"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
 )
-
-type imported struct {
-	Success     bool  `json:"success"`
-	Groups      int   `json:"groups"`
-	Cursors     int   `json:"cursors"`
-	DeadLetters int   `json:"deadLetters"`
-	Known       int   `json:"known"`
-	Missed      int64 `json:"missed,omitempty"`
-	FlowKeys    int   `json:"flowKeys,omitempty"`
-}
 
 type importBody struct {
 	Queue   string                                         `json:"queue" body:"required"`
@@ -42,7 +33,7 @@ var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, ht
 	httpx.Strict)
 
 // importState restores the groups, dead letters, flow keys and annotations of a queue.
-func importState(ctx context.Context, r *httpx.Request, body *importBody) (*imported, error) {
+func importState(ctx context.Context, r *httpx.Request, body *importBody) (*wire.Imported, error) {
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
@@ -60,7 +51,10 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 			}
 		}
 	}
-	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed, len(in.FlowKeys)}, err
+	return &wire.Imported{
+		Success: true, Groups: out.Groups, Cursors: out.Cursors, DeadLetters: out.Letters, Known: out.Known,
+		Missed: out.Missed, FlowKeys: len(in.FlowKeys),
+	}, err
 }
 
 type importedGroup struct {

@@ -12,13 +12,14 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/cluster"
 	"queend/internal/engine"
 )
 
 type membershipChanged struct {
-	OK         bool       `json:"ok"`
-	Membership membership `json:"membership"`
+	OK         bool            `json:"ok"`
+	Membership wire.Membership `json:"membership"`
 }
 
 // addChange declares a route that changes the cluster. Its handler also gets what is invalid about the request,

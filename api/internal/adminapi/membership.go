@@ -4,41 +4,13 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/cluster"
 )
 
 type membershipPage struct {
-	Engine     string     `json:"engine"`
-	Membership membership `json:"membership"`
-}
-
-type membership struct {
-	Node       uint64          `json:"nodeId"`
-	Source     string          `json:"source" enum:"leader"`
-	ViewAge    int64           `json:"viewAgeMs"` // always 0: the view is the member's own
-	Leader     *uint64         `json:"leader"`    // null right after a transfer
-	Term       uint64          `json:"term"`
-	Voters     []uint64        `json:"voters"`
-	Learners   []uint64        `json:"learners"`
-	Joint      bool            `json:"joint"` // always false: members change one at a time
-	Changing   bool            `json:"changeInFlight"`
-	LastIndex  uint64          `json:"lastLogIndex"`
-	Commit     uint64          `json:"committedIndex"`
-	LiveWithin int64           `json:"liveWithinMs"`
-	PromoteLag int             `json:"promoteMaxLag"`
-	Version    int             `json:"clusterVersion"`
-	Members    []membershipRow `json:"members"`
-}
-
-type membershipRow struct {
-	Node    uint64  `json:"nodeId"`
-	Voter   bool    `json:"voter"`
-	Address string  `json:"raft"`
-	HTTP    *string `json:"http"` // always null: members know only each other's peer addresses
-	Match   uint64  `json:"matched"`
-	Lag     uint64  `json:"lag"`
-	Silence *int64  `json:"lastAckMs"`
-	Live    bool    `json:"live"`
+	Engine     string          `json:"engine"`
+	Membership wire.Membership `json:"membership"`
 }
 
 // ClusterStatus returns the cluster as this member sees it. A single node describes itself as the
@@ -59,16 +31,19 @@ func ClusterStatus(r *httpx.Request) cluster.Status {
 	return s
 }
 
-func membershipOf(s cluster.Status) membership {
-	view := membership{
+func membershipOf(s cluster.Status) wire.Membership {
+	view := wire.Membership{
 		Node: s.Self, Source: "leader", Term: s.Term, Voters: []uint64{}, Learners: []uint64{}, Changing: s.Changing,
-		LastIndex: s.LastIndex, Commit: s.Commit, LiveWithin: cluster.SilenceLimit.Milliseconds(), PromoteLag: cluster.PromoteLag, Version: s.Version,
+		LastIndex: s.LastIndex, Commit: s.Commit, LiveWithin: cluster.SilenceLimit.Milliseconds(),
+		PromoteLag: cluster.PromoteLag, Version: s.Version,
 	}
 	if s.Leader != 0 {
 		view.Leader = &s.Leader
 	}
 	for _, m := range s.Members {
-		row := membershipRow{Node: m.ID, Voter: m.Voter, Address: m.Address, Match: m.LastIndex, Lag: m.Lag, Live: m.Reachable}
+		row := wire.MembershipRow{
+			Node: m.ID, Voter: m.Voter, Address: m.Address, Match: m.LastIndex, Lag: m.Lag, Live: m.Reachable,
+		}
 		if m.Silence >= 0 {
 			row.Silence = new(m.Silence.Milliseconds())
 		}

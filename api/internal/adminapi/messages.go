@@ -9,6 +9,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 	"queend/internal/job"
@@ -77,8 +78,8 @@ func appendMessage(dst []byte, clock broker.Clock, m *inspect.Message) []byte {
 	dst = httpx.AppendText(dst, "status", string(m.Status))
 	dst = httpx.AppendIDOrNull(dst, "traceId", m.TraceID)
 	dst = httpx.AppendTextIf(dst, "producerSub", m.HasProducer, m.Producer)
-	dst = httpx.AppendTime(dst, "createdAt", clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMillis)
-	dst = httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, m.LeaseExpires), httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "createdAt", clock.CreatedAt(m.PartitionUUID, m.Time), wire.LayoutMillis)
+	dst = httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, m.LeaseExpires), wire.LayoutMicros)
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
@@ -141,7 +142,8 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *inspect.MessageDetai
 		if !g.DeadLetter.IsZero() {
 			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
 		}
-		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, g.LeaseExpires), httpx.LayoutMicros), '}')
+		return append(httpx.AppendTimeOrNull(dst, "leaseExpiresAt", httpx.WallOrNil(clock, g.LeaseExpires),
+			wire.LayoutMicros), '}')
 	})
 	dst = appendMode(httpx.AppendKey(dst, "mode"), &d.Mode)
 	dst = strconv.AppendInt(append(dst, `,"queueConfig":{"leaseTime":`...), d.Options.LeaseTime, 10)

@@ -8,20 +8,21 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/platform"
 )
 
 // metered is a count with its mean rate per second since the start.
 type metered struct {
-	Total uint64        `json:"total"`
-	Rate  httpx.Rounded `json:"rate"`
+	Total uint64       `json:"total"`
+	Rate  wire.Rounded `json:"rate"`
 }
 
 // metricsPage is the response to GET /metrics (docs/rules/rules.md, S9). The route is public for the sake of liveness
 // probes, which get only the uptime.
 type metricsPage struct {
-	Uptime   httpx.Rounded  `json:"uptime"` // seconds
+	Uptime   wire.Rounded   `json:"uptime"` // seconds
 	Requests *metered       `json:"requests,omitempty"`
 	Messages *metered       `json:"messages,omitempty"`
 	Binary   *metered       `json:"binaryRequests,omitempty"`
@@ -45,7 +46,7 @@ var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Answer("m
 
 func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
-	page := metricsPage{Uptime: httpx.Rounded(seconds)}
+	page := metricsPage{Uptime: wire.Rounded(seconds)}
 	var stats inspect.Stats
 	if r.Broker != nil {
 		stats = r.Broker.Telemetry.Stats() // also for a probe, which must notice a stuck state lock
@@ -66,7 +67,7 @@ func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 }
 
 func meteredOf(total uint64, seconds float64) *metered {
-	return &metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
+	return &metered{total, wire.Rounded(float64(total) / max(seconds, 1))}
 }
 
 var _ = Routes.Add("GET /metrics/prometheus", httpx.ReadOnly, httpx.Filtered, httpx.Plain(metricsText),

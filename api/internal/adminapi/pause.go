@@ -5,15 +5,8 @@ import (
 	"errors"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 )
-
-type groupPaused struct {
-	Success bool           `json:"success"`
-	Group   string         `json:"consumerGroup"`
-	Queue   string         `json:"queue"`
-	Paused  bool           `json:"paused"`
-	Until   *httpx.Instant `json:"until"` // null unless the pause ends by itself
-}
 
 type pauseRequest struct {
 	Seconds pauseSeconds `json:"seconds,omitempty"`
@@ -32,21 +25,24 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/pause", ht
 	httpx.AnswerBody("pause", pauseGroup), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "group.pause", Details: "seconds until"})
 
-func pauseGroup(ctx context.Context, r *httpx.Request, body *pauseRequest) (*groupPaused, error) {
+func pauseGroup(ctx context.Context, r *httpx.Request, body *pauseRequest) (*wire.GroupPaused, error) {
 	group, queue := groupParam(r), r.Param("queue")
 	until, err := r.Broker.Admin.Pause(ctx, r.Tenant, queue, group, int64(body.Seconds))
-	return &groupPaused{true, group, queue, true, (*httpx.Instant)(httpx.WallOrNil(r.Clock(), until))}, err
+	return &wire.GroupPaused{
+		Success: true, Group: group, Queue: queue, Paused: true,
+		Until: (*wire.Instant)(httpx.WallOrNil(r.Clock(), until)),
+	}, err
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/resume", httpx.ReadWrite, httpx.ByPath,
 	httpx.Answer("resume", resumeGroup), httpx.Strict, httpx.Audit{Action: "group.resume"})
 
-func resumeGroup(ctx context.Context, r *httpx.Request) (*groupPaused, error) {
+func resumeGroup(ctx context.Context, r *httpx.Request) (*wire.GroupPaused, error) {
 	group, queue := groupParam(r), r.Param("queue")
 	wasPaused, err := r.Broker.Admin.Resume(ctx, r.Tenant, queue, group)
 	if err != nil {
 		return nil, err
 	}
 	r.Unchanged = !wasPaused
-	return &groupPaused{Success: true, Group: group, Queue: queue}, nil
+	return &wire.GroupPaused{Success: true, Group: group, Queue: queue}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/inspect"
 )
 
@@ -13,14 +14,14 @@ type queuePartitionsPage struct {
 }
 
 type partitionExtent struct {
-	Partition   string         `json:"partition"`
-	PartitionID string         `json:"partitionId"`
-	Start       int64          `json:"startOffset"`
-	End         int64          `json:"endOffset"`
-	Backlog     int64          `json:"backlog"`
-	DeadLetters int            `json:"deadLetters"`
-	StoredBytes int64          `json:"storedBytes"`
-	LastPush    *httpx.Instant `json:"lastPushAt"`
+	Partition   string        `json:"partition"`
+	PartitionID string        `json:"partitionId"`
+	Start       int64         `json:"startOffset"`
+	End         int64         `json:"endOffset"`
+	Backlog     int64         `json:"backlog"`
+	DeadLetters int           `json:"deadLetters"`
+	StoredBytes int64         `json:"storedBytes"`
+	LastPush    *wire.Instant `json:"lastPushAt"`
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/partitions", httpx.ReadOnly, httpx.ByPath,
@@ -43,7 +44,8 @@ func queuePartitions(ctx context.Context, r *httpx.Request) (*queuePartitionsPag
 	for i, p := range rows {
 		page.Partitions[i] = partitionExtent{
 			Partition: p.Partition, PartitionID: p.PartitionID.String(), Start: int64(p.Start), End: int64(p.End), Backlog: p.Backlog,
-			DeadLetters: p.DeadLetters, StoredBytes: p.StoredBytes, LastPush: orNull(httpx.Instant(r.Clock().CreatedAt(p.PartitionID, p.LastPush))),
+			DeadLetters: p.DeadLetters, StoredBytes: p.StoredBytes,
+			LastPush: orNull(wire.Instant(r.Clock().CreatedAt(p.PartitionID, p.LastPush))),
 		}
 	}
 	return &page, nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/cluster"
 )
 
@@ -75,23 +76,8 @@ func problemOf(m *cluster.MemberStatus) string {
 	return ""
 }
 
-// RaftView has the members that the responses of /api/v1/raft/status and /members share.
-type RaftView struct {
-	Engine   string  `json:"engine"`
-	Cluster  *string `json:"clusterId"` // null on a single node, and until a joining member is accepted
-	Self     uint64  `json:"self"`
-	Leader   *uint64 `json:"leaderId"`
-	Term     uint64  `json:"term"`
-	Voters   int     `json:"voters"`
-	Single   bool    `json:"singleNode"`
-	Ready    bool    `json:"ready"`
-	NotReady string  `json:"reason,omitempty"`
-	Spare    int     `json:"spare"`
-	Version  int     `json:"clusterVersion"` // 0 on a single node
-}
-
 type raftStatusPage struct {
-	RaftView
+	wire.RaftView
 	Node       uint64 `json:"nodeId"`
 	Role       string `json:"role" enum:"leader follower"`
 	State      string `json:"state" enum:"leader follower candidate learner"`
@@ -105,48 +91,6 @@ type raftStatusPage struct {
 	Reloads    uint64 `json:"reloads"`
 }
 
-type raftMembersPage struct {
-	RaftView
-	MaxClockSkew int64        `json:"maxClockSkewMs"`
-	Members      []raftMember `json:"members"`
-
-	Differing []differingSetting `json:"differingSettings,omitempty"`
-}
-
-// differingSetting has the fields of cluster.Difference.
-type differingSetting struct {
-	Name   string     `json:"name"`
-	Groups [][]uint64 `json:"groups"`
-}
-
-// raftPeer has the members that the rows of /members and /liveness share.
-type raftPeer struct {
-	Node  uint64 `json:"nodeId"`
-	Role  string `json:"role" enum:"voter learner"`
-	State string `json:"state" enum:"leader follower learner unreachable"`
-	Local bool   `json:"local"`
-	Match uint64 `json:"matchIndex"`
-}
-
-type raftMember struct {
-	raftPeer
-	Reachable     bool    `json:"reachable"`
-	Address       string  `json:"raftAddr"`
-	HTTP          *string `json:"httpAddr"` // always null: members forward over the peer port and do not exchange it
-	Applied       uint64  `json:"appliedIndex"`
-	Lag           uint64  `json:"lagEntries"`
-	Silence       *int64  `json:"heartbeatAgeMs"`
-	ClockOffset   int64   `json:"clockOffsetMs"`
-	DiskFull      bool    `json:"diskFull"`
-	MemoryFull    bool    `json:"memoryFull,omitempty"`
-	SnapshotBytes int64   `json:"snapshotBytes"`
-	Problem       string  `json:"problem,omitempty"`
-	BucketError   string  `json:"bucketError,omitempty"`
-	Damaged       bool    `json:"damaged"`
-	Diverged      bool    `json:"diverged"`
-	MaxVersion    int     `json:"maxClusterVersion"` // 0 if it has not reported
-}
-
 type raftLivenessPage struct {
 	Node    uint64       `json:"nodeId"`
 	Leader  *uint64      `json:"leaderId"`
@@ -155,7 +99,7 @@ type raftLivenessPage struct {
 }
 
 type liveMember struct {
-	raftPeer
+	wire.RaftPeer
 	Address string  `json:"raft"`
 	HTTP    *string `json:"http"`
 	Silence *int64  `json:"lastAckMs"`
@@ -166,14 +110,14 @@ type raftDigestPage struct {
 	Digest string `json:"digest"`
 }
 
-func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
+func viewOf(r *httpx.Request) (cluster.Status, wire.RaftView) {
 	s := ClusterStatus(r)
-	v := RaftView{
-		Engine: "queend", Self: s.Self, Term: s.Term, Single: r.Server.Member.Load() == nil,
-		Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare, Version: s.Version,
+	v := wire.RaftView{
+		Engine: "queend", Self: s.Self, Term: s.Term, SingleNode: r.Server.Member.Load() == nil,
+		Ready: s.Ready, Reason: s.NotReady, Spare: s.Spare, Version: s.Version,
 	}
 	if !s.Cluster.IsZero() {
-		v.Cluster = new(s.Cluster.String())
+		v.ID = new(s.Cluster.String())
 	}
 	if s.Leader != 0 {
 		v.Leader = new(s.Leader)
@@ -186,8 +130,8 @@ func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
 	return s, v
 }
 
-func peerOf(m *cluster.MemberStatus) raftPeer {
-	p := raftPeer{Node: m.ID, Role: "voter", State: "follower", Local: m.Local, Match: m.LastIndex}
+func peerOf(m *cluster.MemberStatus) wire.RaftPeer {
+	p := wire.RaftPeer{ID: m.ID, Role: "voter", State: "follower", Local: m.Local, Match: m.LastIndex}
 	if !m.Voter {
 		p.Role, p.State = "learner", "learner"
 	}
@@ -221,18 +165,20 @@ func raftStatus(_ context.Context, r *httpx.Request) (*raftStatusPage, error) {
 var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.OfCluster, httpx.Answer("raft", raftMembers),
 	httpx.Local)
 
-func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) {
+func raftMembers(_ context.Context, r *httpx.Request) (*wire.RaftMembersPage, error) {
 	s, view := viewOf(r)
-	page := raftMembersPage{RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []raftMember{}}
+	page := wire.RaftMembersPage{
+		RaftView: view, MaxClockSkew: r.Server.MaxClockSkew.Milliseconds(), Members: []wire.RaftMember{},
+	}
 	for _, d := range s.Differences {
-		page.Differing = append(page.Differing, differingSetting(d))
+		page.DifferingSettings = append(page.DifferingSettings, wire.DifferingSetting(d))
 	}
 	for _, m := range s.Members {
-		page.Members = append(page.Members, raftMember{
-			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
-			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
-			Problem: m.Problem, BucketError: m.BucketError, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
-			MemoryFull: m.MemoryFull,
+		page.Members = append(page.Members, wire.RaftMember{
+			RaftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
+			SilenceMS: millisIfKnown(m.Silence), ClockOffsetMS: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull,
+			SnapshotBytes: m.SnapshotBytes, Problem: m.Problem, BucketError: m.BucketError, Damaged: m.Damaged,
+			Diverged: m.Diverged, MaxVersion: m.MaxVersion, MemoryFull: m.MemoryFull,
 		})
 	}
 	return &page, nil
@@ -245,7 +191,9 @@ func raftLiveness(_ context.Context, r *httpx.Request) (*raftLivenessPage, error
 	s, view := viewOf(r)
 	page := raftLivenessPage{Node: s.Self, Leader: view.Leader, Members: []liveMember{}}
 	for _, m := range s.Members {
-		page.Members = append(page.Members, liveMember{raftPeer: peerOf(&m), Address: m.Address, Silence: millisIfKnown(m.Silence)})
+		page.Members = append(page.Members, liveMember{
+			RaftPeer: peerOf(&m), Address: m.Address, Silence: millisIfKnown(m.Silence),
+		})
 	}
 	return &page, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/queue/deadletter"
 )
@@ -17,12 +18,12 @@ const deadLetterSample = 500
 
 // signature summarizes the dead letters that have the same error message.
 type signature struct {
-	Error  string        `json:"error"`
-	Count  int           `json:"count"`
-	First  httpx.Instant `json:"firstSeen"`
-	Last   httpx.Instant `json:"lastSeen"`
-	Groups int           `json:"groups"`
-	Sample string        `json:"sampleId"` // newest dead letter
+	Error  string       `json:"error"`
+	Count  int          `json:"count"`
+	First  wire.Instant `json:"firstSeen"`
+	Last   wire.Instant `json:"lastSeen"`
+	Groups int          `json:"groups"`
+	Sample string       `json:"sampleId"` // newest dead letter
 }
 
 // deadSummary describes the dead letters in GET /api/v1/status. Partitions is null if there are

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 	"queend/internal/state"
@@ -24,7 +25,7 @@ type queueRow struct {
 	Name          string        `json:"name"`
 	Namespace     string        `json:"namespace"`
 	Task          string        `json:"task"`
-	Created       httpx.Instant `json:"createdAt"`
+	Created       wire.Instant  `json:"createdAt"`
 	Partitions    int           `json:"partitions"`
 	RetainedBytes int64         `json:"retainedBytes"`
 	Segments      queueSegments `json:"segments"`
@@ -67,22 +68,22 @@ func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 
 // QueueDetailHead has the members before "partitions" in GET /api/v1/resources/queues/:queue.
 type QueueDetailHead struct {
-	ID        string        `json:"id"`
-	Name      string        `json:"name"`
-	Namespace string        `json:"namespace"`
-	Task      string        `json:"task"`
-	Created   httpx.Instant `json:"createdAt"`
-	Options   Options       `json:"options"`
+	ID        string       `json:"id"`
+	Name      string       `json:"name"`
+	Namespace string       `json:"namespace"`
+	Task      string       `json:"task"`
+	Created   wire.Instant `json:"createdAt"`
+	Options   Options      `json:"options"`
 
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // QueueDetailTotals has the members after "partitions".
 type QueueDetailTotals struct {
-	Totals         Counts `json:"totals"`
-	RetainedBytes  int64  `json:"retainedBytes"`
-	OffloadedBytes int64  `json:"offloadedBytes,omitempty"`
-	Segments       int    `json:"segments"`
+	Totals         wire.Counts `json:"totals"`
+	RetainedBytes  int64       `json:"retainedBytes"`
+	OffloadedBytes int64       `json:"offloadedBytes,omitempty"`
+	Segments       int         `json:"segments"`
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDetail),
@@ -119,54 +120,28 @@ type Options []state.OptionValue
 // MarshalJSON writes them as an object.
 func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
 
-// overviewLag summarizes the lag of all groups on all partitions.
-type overviewLag struct {
-	Time   Distribution `json:"time"`
-	Offset Distribution `json:"offset"`
-}
-
-// overviewRates are averages over the last five minutes.
-type overviewRates struct {
-	Ingested  httpx.Rounded `json:"ingestedPerSecond"`
-	Processed httpx.Rounded `json:"processedPerSecond"`
-}
-
-type overviewPage struct {
-	Queues     int           `json:"queues"`
-	Partitions int           `json:"partitions"`
-	Namespaces int           `json:"namespaces"`
-	Tasks      int           `json:"tasks"`
-	Messages   Counts        `json:"messages"`
-	Lag        overviewLag   `json:"lag"`
-	Throughput overviewRates `json:"throughput"`
-	At         httpx.Instant `json:"timestamp"`
-	Age        int           `json:"statsAge"` // always 0: nothing is cached
-}
-
 var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Answer("overview", overview))
 
-func overview(ctx context.Context, r *httpx.Request) (*overviewPage, error) {
+func overview(ctx context.Context, r *httpx.Request) (*wire.OverviewPage, error) {
 	o, err := r.Broker.Query.Overview(ctx, r.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	return &overviewPage{
-		o.Queues, o.Partitions, o.Namespaces, o.Tasks, CountsOf(o.Counts),
-		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)},
-		httpx.InstantOf(r.Clock(), o.At), 0,
+	return &wire.OverviewPage{
+		Queues: o.Queues, Partitions: o.Partitions, Namespaces: o.Namespaces, Tasks: o.Tasks,
+		Messages: CountsOf(o.Counts),
+		Lag:      wire.OverviewLag{Time: distributionOf(o.TimeLag), Offset: distributionOf(o.OffsetLag)},
+		Throughput: wire.OverviewRates{
+			IngestedPerSecond: wire.Rounded(o.Ingested), ProcessedPerSecond: wire.Rounded(o.Processed),
+		},
+		At: httpx.InstantOf(r.Clock(), o.At), Age: 0,
 	}, nil
 }
 
-// Distribution summarizes a set of values.
-type Distribution struct {
-	Avg    httpx.Rounded `json:"avg"`
-	Median httpx.Rounded `json:"median"`
-	Min    httpx.Rounded `json:"min"`
-	Max    httpx.Rounded `json:"max"`
-}
-
-func distributionOf(s inspect.Spread) Distribution {
-	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
+func distributionOf(s inspect.Spread) wire.Distribution {
+	return wire.Distribution{
+		Avg: wire.Rounded(s.Avg), Median: wire.Rounded(s.Median), Min: wire.Rounded(s.Min), Max: wire.Rounded(s.Max),
+	}
 }
 
 var _ = Routes.Add("GET /api/v1/resources/namespaces", httpx.ReadOnly, httpx.Filtered,
@@ -250,7 +225,7 @@ type queueDeleted struct {
 	Queue   string `json:"queue"`
 	Existed bool   `json:"existed"`
 	Message string `json:"message,omitempty"`
-	QueueTimers
+	wire.QueueTimers
 }
 
 var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath,
@@ -277,7 +252,7 @@ func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
 		return nil, err
 	}
 	out.Deleted = out.Existed
-	if !out.Existed && out.Cancelled == 0 {
+	if !out.Existed && out.TimersCancelled == 0 {
 		out.Message = "Queue not found, nothing was deleted"
 	}
 	return &out, nil

@@ -10,6 +10,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
@@ -70,16 +71,10 @@ func namesTarget(body []byte) bool {
 	return len(members) > 0 || err != nil && len(bytes.TrimSpace(body)) > 0
 }
 
-// SeekEffect is the part that both responses to a seek have.
-type SeekEffect struct {
-	Created  bool  `json:"groupCreated,omitempty"` // true often means that the name is mistyped
-	Repeated int64 `json:"repeated"`
-	Skipped  int64 `json:"skipped"`
-	DryRun   bool  `json:"dryRun"`
-}
-
-func (b *SeekRequest) effect(res admin.SeekResult) SeekEffect {
-	return SeekEffect{res.GroupCreated, res.Repeated, res.Skipped, b.DryRun}
+func (b *SeekRequest) effect(res admin.SeekResult) wire.SeekEffect {
+	return wire.SeekEffect{
+		GroupCreated: res.GroupCreated, Repeated: res.Repeated, Skipped: res.Skipped, DryRun: b.DryRun,
+	}
 }
 
 // NoQueueToSeek is the 404 for a seek on a queue that is missing or has no partitions.
@@ -91,16 +86,6 @@ type NoQueueToSeek struct {
 	Partitions int    `json:"partitionsUpdated"`
 }
 
-type queueSought struct {
-	Success    bool    `json:"success"`
-	Group      string  `json:"consumerGroup"`
-	Queue      string  `json:"queueName"`
-	ToEnd      bool    `json:"seekToEnd"`
-	Timestamp  *string `json:"targetTimestamp"`
-	Partitions int     `json:"partitionsUpdated"`
-	SeekEffect
-}
-
 var seekAudit = httpx.Audit{
 	Action:  "group.seek",
 	Details: "seekToEnd toBeginning timestamp offset onlyBack partitionsUpdated repeated skipped groupCreated dryRun",
@@ -109,7 +94,7 @@ var seekAudit = httpx.Audit{
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("seek", seekQueue), httpx.Strict, seekAudit)
 
-func seekQueue(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*queueSought, error) {
+func seekQueue(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*wire.QueueSought, error) {
 	group, queue := groupParam(r), r.Param("queue")
 	res, err := body.seek(ctx, r, nil)
 	switch {
@@ -119,7 +104,10 @@ func seekQueue(ctx context.Context, r *httpx.Request, body *partitionSeekRequest
 		const text = "Queue not found or has no partitions"
 		return nil, r.Fail(fasthttp.StatusNotFound, NoQueueToSeek{false, text, group, queue, 0})
 	}
-	return &queueSought{true, group, queue, body.ToEnd, body.At.text, res.Partitions, body.effect(res)}, nil
+	return &wire.QueueSought{
+		Success: true, Group: group, Queue: queue, ToEnd: body.ToEnd, Timestamp: body.At.text,
+		PartitionsUpdated: res.Partitions, SeekEffect: body.effect(res),
+	}, nil
 }
 
 // NoPartitionToSeek is the 404 for a seek on an unknown partition.
@@ -136,7 +124,7 @@ type partitionSought struct {
 	ToEnd     bool    `json:"seekToEnd"`
 	Timestamp *string `json:"targetTimestamp"`
 	Updated   bool    `json:"updated"`
-	SeekEffect
+	wire.SeekEffect
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite,

@@ -7,6 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/internal/state"
@@ -14,22 +15,22 @@ import (
 
 // throughput is one bucket of GET /api/v1/status.
 type throughput struct {
-	At           BucketTime    `json:"timestamp"`
-	Ingested     int64         `json:"ingested"`
-	Processed    int64         `json:"processed"`
-	Popped       int64         `json:"popMessages"`
-	IngestedRate httpx.Rounded `json:"ingestedPerSecond"`
-	DoneRate     httpx.Rounded `json:"processedPerSecond"`
-	PoppedRate   httpx.Rounded `json:"popPerSecond"`
-	lags
+	At           BucketTime   `json:"timestamp"`
+	Ingested     int64        `json:"ingested"`
+	Processed    int64        `json:"processed"`
+	Popped       int64        `json:"popMessages"`
+	IngestedRate wire.Rounded `json:"ingestedPerSecond"`
+	DoneRate     wire.Rounded `json:"processedPerSecond"`
+	PoppedRate   wire.Rounded `json:"popPerSecond"`
+	wire.Lags
 	AckFailed    int64 `json:"ackFailed"`
 	DeadLetters  int64 `json:"dlqCount"`
 	Empty        int64 `json:"popEmpty"`
 	Transactions int64 `json:"transactions"`
 	// Use by the process; null for buckets before its start.
-	User     *httpx.Rounded `json:"queenCpuUserPct"`
-	System   *httpx.Rounded `json:"queenCpuSysPct"`
-	Resident *httpx.Rounded `json:"queenRssMb"`
+	User     *wire.Rounded `json:"queenCpuUserPct"`
+	System   *wire.Rounded `json:"queenCpuSysPct"`
+	Resident *wire.Rounded `json:"queenRssMb"`
 }
 
 func (w *window) throughputOf(p *traffic.TrafficPoint, process []metrics.ProcessPoint) throughput {
@@ -37,12 +38,13 @@ func (w *window) throughputOf(p *traffic.TrafficPoint, process []metrics.Process
 	out := throughput{
 		At: w.bucketAt(p.At), Ingested: t.PushMessages, Processed: consumed(t), Popped: t.PopMessages,
 		IngestedRate: w.perSecond(t.PushMessages), DoneRate: w.perSecond(consumed(t)), PoppedRate: w.perSecond(t.PopMessages),
-		lags: lagsOf(t), AckFailed: t.AckFailed, DeadLetters: t.DeadLetters, Empty: t.PopEmpty, Transactions: t.Transactions,
+		Lags: lagsOf(t), AckFailed: t.AckFailed, DeadLetters: t.DeadLetters, Empty: t.PopEmpty,
+		Transactions: t.Transactions,
 	}
 	if i, found := slices.BinarySearchFunc(process, p.At, func(x metrics.ProcessPoint, at int64) int { return cmp.Compare(x.At, at) }); found {
 		used := &process[i]
-		out.User, out.System = new(httpx.Rounded(used.User.Mean()/100)), new(httpx.Rounded(used.System.Mean()/100))
-		out.Resident = new(httpx.Rounded(used.Resident.Mean() / (1 << 20)))
+		out.User, out.System = new(wire.Rounded(used.User.Mean()/100)), new(wire.Rounded(used.System.Mean()/100))
+		out.Resident = new(wire.Rounded(used.Resident.Mean() / (1 << 20)))
 	}
 	return out
 }
@@ -56,9 +58,9 @@ type ByOperation[T any] struct {
 
 // statusMessages has the message counts and the requests of the window.
 type statusMessages struct {
-	Counts
-	Requests   ByOperation[int64]          `json:"requests"`
-	Efficiency ByOperation[*httpx.Rounded] `json:"batchEfficiency"` // messages per request
+	wire.Counts
+	Requests   ByOperation[int64]         `json:"requests"`
+	Efficiency ByOperation[*wire.Rounded] `json:"batchEfficiency"` // messages per request
 }
 
 // queueTraffic is a queue with its traffic in the window.
@@ -70,7 +72,7 @@ type queueTraffic struct {
 	Processed int64  `json:"processed"`
 	Popped    int64  `json:"popMessages"`
 	Parked    int    `json:"parkedCount"`
-	lags
+	wire.Lags
 }
 
 func (q *queueTotal) traffic() queueTraffic {
@@ -156,7 +158,10 @@ func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) 
 	page.Leases.BatchSize, page.Leases.Acked = total.Processing, consumed(&t)
 	page.Messages = statusMessages{
 		CountsOf(total), ByOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
-		ByOperation[*httpx.Rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
+		ByOperation[*wire.Rounded]{
+			ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)),
+			ratio(ackMessages(&t), t.AckRequests),
+		},
 	}
 	if !r.Server.Tenancy && !r.Scope().Limited() { // leases are counted for all tenants and queues together
 		page.Leases.Active = new(r.Broker.Telemetry.Stats().Leases)
@@ -183,8 +188,8 @@ type analyticsPoint struct {
 type analyticsPage struct {
 	Points   []analyticsPoint `json:"dataPoints"`
 	Interval string           `json:"interval"`
-	From     httpx.Instant    `json:"from"`
-	To       httpx.Instant    `json:"to"`
+	From     wire.Instant     `json:"from"`
+	To       wire.Instant     `json:"to"`
 }
 
 var _ = Routes.Add("GET /api/v1/status/analytics", httpx.ReadOnly, httpx.Filtered,
@@ -221,8 +226,8 @@ func statusBuffers(_ context.Context, r *httpx.Request) (*buffersPage, error) {
 }
 
 type statsRefreshed struct {
-	Success bool          `json:"success"`
-	At      httpx.Instant `json:"timestamp"`
+	Success bool         `json:"success"`
+	At      wire.Instant `json:"timestamp"`
 }
 
 var _ = Routes.Add("POST /api/v1/stats/refresh", httpx.AdminOnly, httpx.BrokerWide,

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 	"queend/internal/store"
@@ -25,13 +26,13 @@ func fiveCountsOf(c inspect.MessageCounts) FiveCounts {
 
 // statusQueuesRow is a queue in GET /api/v1/status/queues.
 type statusQueuesRow struct {
-	ID         string        `json:"id"`
-	Name       string        `json:"name"`
-	Namespace  string        `json:"namespace"`
-	Task       string        `json:"task"`
-	Created    httpx.Instant `json:"createdAt"`
-	Partitions int           `json:"partitions"`
-	Messages   FiveCounts    `json:"messages"`
+	ID         string       `json:"id"`
+	Name       string       `json:"name"`
+	Namespace  string       `json:"namespace"`
+	Task       string       `json:"task"`
+	Created    wire.Instant `json:"createdAt"`
+	Partitions int          `json:"partitions"`
+	Messages   FiveCounts   `json:"messages"`
 }
 
 // Pagination identifies a page of a listing.
@@ -79,19 +80,19 @@ type statusConfig struct {
 
 // StatusQueueHead describes the queue itself.
 type StatusQueueHead struct {
-	ID        string        `json:"id"`
-	Name      string        `json:"name"`
-	Namespace string        `json:"namespace"`
-	Task      string        `json:"task"`
-	Priority  int64         `json:"priority"`
-	Created   httpx.Instant `json:"createdAt"`
-	Config    statusConfig  `json:"config"`
+	ID        string       `json:"id"`
+	Name      string       `json:"name"`
+	Namespace string       `json:"namespace"`
+	Task      string       `json:"task"`
+	Priority  int64        `json:"priority"`
+	Created   wire.Instant `json:"createdAt"`
+	Config    statusConfig `json:"config"`
 }
 
 // StatusTotals has the counts both nested and flat, because Queen's clients differ.
 type StatusTotals struct {
 	Messages FiveCounts `json:"messages"`
-	Counts
+	wire.Counts
 }
 
 var _ = Routes.Add("GET /api/v1/status/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueStatus),
@@ -131,6 +132,6 @@ func appendStatusPartition(dst []byte, clock broker.Clock, p *inspect.PartitionR
 	dst = AppendCounts(dst, "stats", &p.Counts, true)
 	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)
 	dst = append(dst, `,"batchesConsumed":0}`...)
-	dst = httpx.AppendTimeOrNull(dst, "lastActivity", httpx.WallOrNil(clock, p.LastActivity), httpx.LayoutMillis)
+	dst = httpx.AppendTimeOrNull(dst, "lastActivity", httpx.WallOrNil(clock, p.LastActivity), wire.LayoutMillis)
 	return ClosePartition(dst, clock, p)
 }

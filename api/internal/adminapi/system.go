@@ -5,48 +5,27 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/queue/admin"
 )
 
-// failedFiles counts the spool records that were set aside.
-type failedFiles struct {
-	Count      int64         `json:"count"`
-	TotalBytes int64         `json:"totalBytes"`
-	TotalMB    httpx.Rounded `json:"totalMB"`
-	Failovers  int64         `json:"failoverCount"`
-	QoS0       int64         `json:"qos0Count"` // always 0: this broker has no such class of messages
-}
-
-// bufferStats describes the maintenance spool.
-type bufferStats struct {
-	Pending int64       `json:"pendingCount"`
-	Failed  int64       `json:"failedCount"`
-	Healthy bool        `json:"dbHealthy"`
-	Files   failedFiles `json:"failedFiles"`
-}
-
-func bufferStatsOf(s *admin.MaintenanceStatus) bufferStats {
-	return bufferStats{s.Buffered, s.FailedFiles, s.Healthy, failedFiles{
-		Count: s.FailedFiles, TotalBytes: s.FailedBytes, TotalMB: httpx.Rounded(float64(s.FailedBytes) / (1 << 20)), Failovers: s.FailedFiles,
+func bufferStatsOf(s *admin.MaintenanceStatus) wire.BufferStats {
+	return wire.BufferStats{Pending: s.Buffered, Failed: s.FailedFiles, Healthy: s.Healthy, Files: wire.FailedFiles{
+		Count: s.FailedFiles, TotalBytes: s.FailedBytes, TotalMB: wire.Rounded(float64(s.FailedBytes) / (1 << 20)),
+		Failovers: s.FailedFiles,
 	}}
-}
-
-type maintenancePage struct {
-	On       bool        `json:"maintenanceMode"`
-	Pops     bool        `json:"popMaintenanceMode"`
-	Buffered int64       `json:"bufferedMessages"`
-	Healthy  bool        `json:"bufferHealthy"`
-	Stats    bufferStats `json:"bufferStats"`
-	Held     bool        `json:"held,omitempty"`
 }
 
 var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide,
 	httpx.Answer("maintenance", getMaintenance))
 
 // getMaintenance follows docs/rules/rules.md, S10.
-func getMaintenance(ctx context.Context, r *httpx.Request) (*maintenancePage, error) {
+func getMaintenance(ctx context.Context, r *httpx.Request) (*wire.MaintenancePage, error) {
 	s, err := r.Broker.Admin.MaintenanceStatus(ctx)
-	return &maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s), s.Held}, err
+	return &wire.MaintenancePage{
+		MaintenanceMode: s.Maintenance, PopMaintenanceMode: s.PopMaintenance, BufferedMessages: s.Buffered,
+		Healthy: s.Healthy, Stats: bufferStatsOf(&s), Held: s.Held,
+	}, err
 }
 
 type switchBody struct {

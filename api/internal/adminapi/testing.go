@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/inspect"
 	"queend/internal/state"
@@ -25,7 +26,7 @@ type clockRequest struct {
 }
 
 type clockAdvanced struct {
-	Now httpx.Instant `json:"now"`
+	Now wire.Instant `json:"now"`
 }
 
 var _ = Routes.Add("POST /api/v1/test/clock", httpx.AdminOnly, httpx.BrokerWide,
@@ -39,7 +40,7 @@ func advanceClock(_ context.Context, r *httpx.Request, body *clockRequest) (*clo
 		return nil, httpx.Invalid("advanceMs must be between 0 and ten years")
 	}
 	r.Server.AdvanceClock(body.AdvanceMS * state.Millisecond)
-	return &clockAdvanced{httpx.Instant(r.Server.Now())}, r.Broker.CatchUp()
+	return &clockAdvanced{wire.Instant(r.Server.Now())}, r.Broker.CatchUp()
 }
 
 type drainRequest struct {

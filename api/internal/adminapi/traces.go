@@ -10,6 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/inspect"
 )
@@ -96,7 +97,7 @@ func appendTrace(dst []byte, clock broker.Clock, t *inspect.Trace) []byte {
 	dst = httpx.AppendRaw(dst, "data", t.Data)
 	dst = httpx.AppendText(dst, "consumer_group", t.Group)
 	dst = httpx.AppendText(dst, "worker_id", t.Worker)
-	dst = httpx.AppendTime(dst, "created_at", clock.Wall(t.At), httpx.LayoutMillis)
+	dst = httpx.AppendTime(dst, "created_at", clock.Wall(t.At), wire.LayoutMillis)
 	return httpx.AppendTexts(dst, "trace_names", t.Names)
 }
 
@@ -153,7 +154,7 @@ func traceNames(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 			dst = httpx.AppendString(append(dst, `{"trace_name":`...), n.Name)
 			dst = httpx.AppendInt(dst, "trace_count", int64(n.Traces))
 			dst = httpx.AppendInt(dst, "message_count", int64(n.Messages))
-			return append(httpx.AppendTime(dst, "last_seen", r.Clock().Wall(n.LastSeen), httpx.LayoutMillis), '}')
+			return append(httpx.AppendTime(dst, "last_seen", r.Clock().Wall(n.LastSeen), wire.LayoutMillis), '}')
 		})
 		return appendPage(dst, page.Total, limit, offset)
 	}, nil

@@ -9,6 +9,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/internal/state"
@@ -24,8 +25,8 @@ func (at BucketTime) MarshalJSON() ([]byte, error) {
 
 // timeRange is the period that a report covers.
 type timeRange struct {
-	From httpx.Instant `json:"from"`
-	To   httpx.Instant `json:"to"`
+	From wire.Instant `json:"from"`
+	To   wire.Instant `json:"to"`
 }
 
 // window is the period of a report and the width of its buckets (docs/rules/rules.md, S9).
@@ -62,7 +63,7 @@ func readWindow(r *httpx.Request, span int64) window {
 }
 
 func (w *window) timeRange() timeRange {
-	return timeRange{httpx.Instant(w.from + w.offset), httpx.Instant(w.to + w.offset)}
+	return timeRange{wire.Instant(w.from + w.offset), wire.Instant(w.to + w.offset)}
 }
 
 // bucketAt returns the minute of wall time that is nearest to the steady start of a bucket.
@@ -74,13 +75,13 @@ func wholeMinutes(micros int64) int64 {
 	return int64(math.Round(float64(micros)/float64(state.Minute))) * state.Minute
 }
 
-func wallNow(r *httpx.Request) httpx.Instant { return httpx.InstantOf(r.Clock(), r.Clock().Now()) }
+func wallNow(r *httpx.Request) wire.Instant { return httpx.InstantOf(r.Clock(), r.Clock().Now()) }
 
 func (w *window) step() int64 { return w.minutes * state.Minute }
 
 // perSecond is the mean rate of a count in one bucket.
-func (w *window) perSecond(count int64) httpx.Rounded {
-	return httpx.Rounded(float64(count) / float64(w.minutes*60))
+func (w *window) perSecond(count int64) wire.Rounded {
+	return wire.Rounded(float64(count) / float64(w.minutes*60))
 }
 
 // start is the beginning of the first bucket.
@@ -153,18 +154,12 @@ func totalOf(points []traffic.TrafficPoint) (t traffic.Traffic) {
 	return t
 }
 
-// lags has the age of messages at delivery. Both values are null if none was delivered.
-type lags struct {
-	Avg *httpx.Rounded `json:"avgLagMs"`
-	Max *httpx.Rounded `json:"maxLagMs"`
-}
-
-func lagsOf(t *traffic.Traffic) lags {
+func lagsOf(t *traffic.Traffic) wire.Lags {
 	if t.LagCount == 0 {
-		return lags{}
+		return wire.Lags{}
 	}
-	mean, highest := httpx.Rounded(float64(t.LagTotal)/float64(t.LagCount)/1000), httpx.Rounded(float64(t.LagMax)/1000)
-	return lags{&mean, &highest}
+	mean, highest := wire.Rounded(float64(t.LagTotal)/float64(t.LagCount)/1000), wire.Rounded(float64(t.LagMax)/1000)
+	return wire.Lags{Avg: &mean, Max: &highest}
 }
 
 // backlogOf returns the last backlog that was sampled in a bucket, or nil.
@@ -185,11 +180,11 @@ func ackMessages(t *traffic.Traffic) int64 { return t.AckSuccess + t.AckFailed }
 func popRequests(t *traffic.Traffic) int64 { return t.PopRequests + t.PopEmpty }
 
 // ratio returns a/b, or nil if b is 0.
-func ratio(a, b int64) *httpx.Rounded {
+func ratio(a, b int64) *wire.Rounded {
 	if b == 0 {
 		return nil
 	}
-	return new(httpx.Rounded(float64(a) / float64(b)))
+	return new(wire.Rounded(float64(a) / float64(b)))
 }
 
 // processIn returns the CPU and memory use of the process in the buckets of a window.

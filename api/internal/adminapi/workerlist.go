@@ -4,19 +4,13 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/queue/delivery"
 )
 
-// workerIdentity says who a worker is. Each member is null if it is not known.
-type workerIdentity struct {
-	Worker  *string `json:"worker"`
-	Address *string `json:"address"`
-	Subject *string `json:"subject"`
-}
-
-func identityOf(c delivery.Caller) workerIdentity {
-	return workerIdentity{orNull(c.Worker), orNull(addressOf(c)), orNull(c.Subject)}
+func identityOf(c delivery.Caller) wire.Holder {
+	return wire.Holder{Worker: orNull(c.Worker), Address: orNull(addressOf(c)), Subject: orNull(c.Subject)}
 }
 
 func addressOf(c delivery.Caller) string {
@@ -52,29 +46,10 @@ func readWorkQuery(r *httpx.Request) (inspect.WorkQuery, error) {
 	return query, q.Err()
 }
 
-// liveLease is a live lease on one partition.
-type liveLease struct {
-	ID        string `json:"leaseId"`
-	Queue     string `json:"queue"`
-	Group     string `json:"consumerGroup"`
-	Partition string `json:"partition"`
-	workerIdentity
-	Since    httpx.Instant `json:"since"`
-	Until    httpx.Instant `json:"until"`
-	Offset   int64         `json:"offset"`
-	Messages int64         `json:"messages"`
-	Attempt  int64         `json:"deliveryAttempt"`
-}
-
-type leasesPage struct {
-	Leases    []liveLease `json:"leases"`
-	NextAfter *string     `json:"nextAfter"`
-}
-
 var _ = Routes.Add("GET /api/v1/leases", httpx.ReadOnly, httpx.Filtered, httpx.Answer("leases", listLeases),
 	httpx.Strict, httpx.Params("queue consumerGroup after limit:integer"))
 
-func listLeases(ctx context.Context, r *httpx.Request) (*leasesPage, error) {
+func listLeases(ctx context.Context, r *httpx.Request) (*wire.LeasesPage, error) {
 	query, err := readWorkQuery(r)
 	if err != nil {
 		return nil, err
@@ -83,37 +58,21 @@ func listLeases(ctx context.Context, r *httpx.Request) (*leasesPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := leasesPage{make([]liveLease, len(leases)), orNull(next)}
+	page := wire.LeasesPage{Leases: make([]wire.LiveLease, len(leases)), NextAfter: orNull(next)}
 	for i, l := range leases {
-		page.Leases[i] = liveLease{
-			l.ID.String(), l.Queue, l.Group, l.Partition, identityOf(l.Holder), httpx.InstantOf(r.Clock(), l.Since), httpx.InstantOf(r.Clock(), l.Until),
-			int64(l.First), l.Messages, l.Attempt,
+		page.Leases[i] = wire.LiveLease{
+			ID: l.ID.String(), Queue: l.Queue, Group: l.Group, Partition: l.Partition, Holder: identityOf(l.Holder),
+			Since: httpx.InstantOf(r.Clock(), l.Since), Until: httpx.InstantOf(r.Clock(), l.Until),
+			Offset: int64(l.First), Messages: l.Messages, Attempt: l.Attempt,
 		}
 	}
 	return &page, nil
 }
 
-// groupWorker is one worker of one group on one queue.
-type groupWorker struct {
-	Queue string `json:"queue"`
-	Group string `json:"consumerGroup"`
-	workerIdentity
-	LastPoll    *httpx.Instant `json:"lastPollAt"`
-	Waiting     int            `json:"waiting"`
-	Leases      int            `json:"leases"`
-	OldestLease *httpx.Instant `json:"oldestLeaseSince"`
-	Expired     int64          `json:"expiredLeases"`
-}
-
-type workersPage struct {
-	Workers   []groupWorker `json:"workers"`
-	NextAfter *string       `json:"nextAfter"`
-}
-
 var _ = Routes.Add("GET /api/v1/workers", httpx.ReadOnly, httpx.Filtered, httpx.Answer("workers", listWorkers),
 	httpx.Strict, httpx.Params("queue consumerGroup after limit:integer"))
 
-func listWorkers(ctx context.Context, r *httpx.Request) (*workersPage, error) {
+func listWorkers(ctx context.Context, r *httpx.Request) (*wire.WorkersPage, error) {
 	query, err := readWorkQuery(r)
 	if err != nil {
 		return nil, err
@@ -122,11 +81,12 @@ func listWorkers(ctx context.Context, r *httpx.Request) (*workersPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := workersPage{make([]groupWorker, len(workers)), orNull(next)}
+	page := wire.WorkersPage{Workers: make([]wire.GroupWorker, len(workers)), NextAfter: orNull(next)}
 	for i, w := range workers {
-		page.Workers[i] = groupWorker{
-			w.Queue, w.Group, identityOf(w.Caller), orNull(httpx.InstantOf(r.Clock(), w.LastPoll)), w.Waiting,
-			w.Leases, orNull(httpx.InstantOf(r.Clock(), w.OldestLease)), w.Expired,
+		page.Workers[i] = wire.GroupWorker{
+			Queue: w.Queue, Group: w.Group, Holder: identityOf(w.Caller),
+			LastPollAt: orNull(httpx.InstantOf(r.Clock(), w.LastPoll)), Waiting: w.Waiting, Leases: w.Leases,
+			OldestLeaseSince: orNull(httpx.InstantOf(r.Clock(), w.OldestLease)), ExpiredLeases: w.Expired,
 		}
 	}
 	return &page, nil

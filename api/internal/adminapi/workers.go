@@ -7,6 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/api/wire"
 	"queend/internal/platform"
 	"queend/internal/state"
 )
@@ -16,11 +17,11 @@ import (
 
 // worker describes this process.
 type worker struct {
-	ID       int           `json:"workerId"`
-	Hostname string        `json:"hostname"`
-	Uptime   int64         `json:"uptimeSeconds"`
-	RSS      int64         `json:"memoryBytes"`
-	LastSeen httpx.Instant `json:"lastSeen"`
+	ID       int          `json:"workerId"`
+	Hostname string       `json:"hostname"`
+	Uptime   int64        `json:"uptimeSeconds"`
+	RSS      int64        `json:"memoryBytes"`
+	LastSeen wire.Instant `json:"lastSeen"`
 }
 
 func currentWorker(r *httpx.Request) worker {
@@ -90,14 +91,14 @@ func systemMetrics(_ context.Context, r *httpx.Request) (*systemPage, error) {
 // workerPoint is one bucket of GET /api/v1/analytics/worker-metrics.
 type workerPoint struct {
 	throughput
-	PushRate     httpx.Rounded `json:"pushPerSecond"`
-	AckRate      httpx.Rounded `json:"ackPerSecond"`
-	PushMessages int64         `json:"pushMessages"`
-	AckMessages  int64         `json:"ackMessages"`
-	PushRequests int64         `json:"pushRequests"`
-	PopRequests  int64         `json:"popRequests"`
-	AckRequests  int64         `json:"ackRequests"`
-	AckSuccess   int64         `json:"ackSuccess"`
+	PushRate     wire.Rounded `json:"pushPerSecond"`
+	AckRate      wire.Rounded `json:"ackPerSecond"`
+	PushMessages int64        `json:"pushMessages"`
+	AckMessages  int64        `json:"ackMessages"`
+	PushRequests int64        `json:"pushRequests"`
+	PopRequests  int64        `json:"popRequests"`
+	AckRequests  int64        `json:"ackRequests"`
+	AckSuccess   int64        `json:"ackSuccess"`
 }
 
 // workerSummary has the totals of the window.
@@ -106,7 +107,7 @@ type workerSummary struct {
 	Processed int64 `json:"processed"`
 	Popped    int64 `json:"popMessages"`
 	AckFailed int64 `json:"ackFailed"`
-	lags
+	wire.Lags
 	PushMessages int64 `json:"totalPushMessages"`
 	PopMessages  int64 `json:"totalPopMessages"`
 	AckMessages  int64 `json:"totalAckMessages"`
@@ -167,12 +168,12 @@ func workerMetrics(ctx context.Context, r *httpx.Request) (*workerPage, error) {
 
 // sampleSummary is the JSON form of metrics.Samples.
 type sampleSummary struct {
-	Avg  httpx.Rounded `json:"avg"`
-	Min  httpx.Rounded `json:"min"`
-	Max  httpx.Rounded `json:"max"`
-	Last httpx.Rounded `json:"last"`
+	Avg  wire.Rounded `json:"avg"`
+	Min  wire.Rounded `json:"min"`
+	Max  wire.Rounded `json:"max"`
+	Last wire.Rounded `json:"last"`
 }
 
 func summaryOf(g *metrics.Samples) sampleSummary {
-	return sampleSummary{httpx.Rounded(g.Mean()), httpx.Rounded(g.Min), httpx.Rounded(g.Max), httpx.Rounded(g.Last)}
+	return sampleSummary{wire.Rounded(g.Mean()), wire.Rounded(g.Min), wire.Rounded(g.Max), wire.Rounded(g.Last)}
 }

@@ -12,6 +12,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/inspect"
 	"queend/internal/queue/header"
 	"queend/internal/state"
@@ -172,7 +173,7 @@ func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
 	dst = strconv.AppendInt(append(dst, `{"offset":`...), int64(m.Offset), 10)
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
-	dst = httpx.AppendTime(dst, "ts", m.Time, httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "ts", m.Time, wire.LayoutMicros)
 	dst = httpx.AppendHeaders(dst, headers)
 	return append(httpx.AppendOptions(dst, m, m.Time), '}')
 }
@@ -233,7 +234,7 @@ func appendFoundOffset(dst []byte, f *inspect.FoundOffset) []byte {
 	dst = openEntry(dst, f.Queue, f.Partition)
 	if f.Found {
 		dst = httpx.AppendInt(dst, "offset", int64(f.Offset))
-		dst = httpx.AppendTime(dst, "ts", f.Time, httpx.LayoutMicros)
+		dst = httpx.AppendTime(dst, "ts", f.Time, wire.LayoutMicros)
 	} else {
 		dst = httpx.AppendNull(httpx.AppendNull(dst, "offset"), "ts")
 	}
@@ -275,7 +276,7 @@ func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody)
 	}
 	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"safeTimeDegraded":false`)
-		o.Buf = append(httpx.AppendTime(o.Buf, "safeTime", safe, httpx.LayoutMicros), `,"entries":[`...)
+		o.Buf = append(httpx.AppendTime(o.Buf, "safeTime", safe, wire.LayoutMicros), `,"entries":[`...)
 		err := httpx.AppendEach(o, out, appendChanged)
 		o.Text("]}")
 		return err
@@ -292,7 +293,7 @@ func appendChanged(dst []byte, c *inspect.Changed) []byte {
 		dst = httpx.AppendText(dst, "name", p.Name)
 		dst = httpx.AppendInt(dst, "lastOffset", int64(p.Last))
 		dst = httpx.AppendInt(dst, "logStart", int64(p.LogStart))
-		return append(httpx.AppendTimeOrNull(dst, "lastWriteAt", p.LastWrite, httpx.LayoutMicros), '}')
+		return append(httpx.AppendTimeOrNull(dst, "lastWriteAt", p.LastWrite, wire.LayoutMicros), '}')
 	})
 	dst = httpx.AppendTextIf(dst, "next", c.Next != "", c.Next)
 	if c.Error != "" {

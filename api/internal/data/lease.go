@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/queue/consume"
 )
 
@@ -99,7 +100,7 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 			if renewed == 0 {
 				dst = httpx.AppendNull(dst, key)
 			} else {
-				dst = httpx.AppendTime(dst, key, r.Clock().Wall(renewal.Earliest), httpx.LayoutMicros)
+				dst = httpx.AppendTime(dst, key, r.Clock().Wall(renewal.Earliest), wire.LayoutMicros)
 			}
 		}
 		return append(dst, '}')

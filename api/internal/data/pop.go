@@ -12,6 +12,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
@@ -399,7 +400,7 @@ func (w *previousMessage) appendDelivered(dst []byte, m *consume.Delivered, res 
 	if before != nil && before.Time == m.Time && before.PartitionUUID == m.PartitionUUID {
 		dst = append(dst, dst[w.origin.from:w.origin.to]...)
 	} else {
-		dst = httpx.AppendTime(dst, "createdAt", w.clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMicros)
+		dst = httpx.AppendTime(dst, "createdAt", w.clock.CreatedAt(m.PartitionUUID, m.Time), wire.LayoutMicros)
 		dst = httpx.AppendText(dst, "queue", m.Queue)
 		dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
 		w.partitionID = len(dst) - len(`00000000-0000-0000-0000-000000000000"`) - at

@@ -16,6 +16,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
 )
@@ -166,7 +167,7 @@ func AppendPushResult(dst []byte, i int, p *produce.PushResult) []byte {
 		dst = httpx.AppendText(dst, "partition", p.Partition)
 	}
 	if p.Status == produce.PushScheduled {
-		dst = httpx.AppendTime(httpx.AppendID(dst, "timerKey", p.ID), "deliverAt", p.DeliverAt, httpx.LayoutMicros)
+		dst = httpx.AppendTime(httpx.AppendID(dst, "timerKey", p.ID), "deliverAt", p.DeliverAt, wire.LayoutMicros)
 	}
 	if p.Error != "" {
 		dst = httpx.AppendText(dst, "error", p.Error)

@@ -1,6 +1,9 @@
 package httpx
 
-import "queend/internal/broker"
+import (
+	"queend/api/wire"
+	"queend/internal/broker"
+)
 
 // The broker reports steady times, and clients read wall times. Handlers convert between the two with
 // the request's Clock.
@@ -9,7 +12,9 @@ import "queend/internal/broker"
 func (r *Request) Clock() broker.Clock { return r.Broker.Clock() }
 
 // InstantOf returns the Instant of a steady time.
-func InstantOf(clock broker.Clock, steady int64) Instant { return Instant(clock.Wall(steady)) }
+func InstantOf(clock broker.Clock, steady int64) wire.Instant {
+	return wire.Instant(clock.Wall(steady))
+}
 
 // WallOrNil converts a steady time that may be absent.
 func WallOrNil(clock broker.Clock, steady *int64) *int64 {

@@ -32,9 +32,6 @@ func (t *Time) Decode(f Field) error {
 	return nil
 }
 
-// Decode reads an Instant that a client has been given before.
-func (t *Instant) Decode(f Field) error { return (*Time)(t).Decode(f) }
-
 // Element is the struct for an object in an array. Check validates it, and returns what the broker takes.
 type Element[T any] interface{ Check() (T, error) }
 

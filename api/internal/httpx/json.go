@@ -2,12 +2,12 @@ package httpx
 
 import (
 	"encoding/binary"
-	"math"
 	"strconv"
 	"time"
 	"unicode/utf8"
 
 	"queend"
+	"queend/api/wire"
 )
 
 // The Append functions write JSON without reflection or allocation. Each member is written with a
@@ -75,12 +75,6 @@ func AppendIDOrEmpty(dst []byte, key string, id queend.ID) []byte {
 	return AppendID(dst, key, id)
 }
 
-// Time layouts: microseconds on the data routes, milliseconds in listings (docs/rules/rules.md, S1).
-const (
-	LayoutMicros = "2006-01-02T15:04:05.000000Z"
-	LayoutMillis = "2006-01-02T15:04:05.000Z"
-)
-
 // AppendTime writes a time that is given in microseconds since 1970.
 func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	dst = append(AppendKey(dst, key), '"')
@@ -91,7 +85,7 @@ func AppendTime(dst []byte, key string, at int64, layout string) []byte {
 	}
 	// This is faster than AppendFormat, and runs for every message of a pop.
 	hour, minute, second := t.Clock()
-	text := [len(LayoutMicros)]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
+	text := [len(wire.LayoutMicros)]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.'}
 	putDigits(text[0:4], year)
 	putDigits(text[5:7], int(month))
 	putDigits(text[8:10], day)
@@ -132,9 +126,7 @@ func AppendList(dst []byte, n int, element func(dst []byte, i int) []byte) []byt
 }
 
 // AppendFloat writes a number with at most two decimals.
-func AppendFloat(dst []byte, value float64) []byte {
-	return strconv.AppendFloat(dst, math.Round(value*100)/100, 'f', -1, 64)
-}
+func AppendFloat(dst []byte, value float64) []byte { return wire.Rounded(value).Append(dst) }
 
 func AppendTexts(dst []byte, key string, texts []string) []byte {
 	return AppendList(AppendKey(dst, key), len(texts), func(dst []byte, i int) []byte {
@@ -186,25 +178,3 @@ func plainASCII[T string | []byte](text T) (n int) {
 	}
 	return n
 }
-
-// Instant is a time in microseconds since 1970 that marshals in the layout of listings.
-type Instant int64
-
-// MarshalJSON writes milliseconds in UTC.
-func (at Instant) MarshalJSON() ([]byte, error) {
-	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMillis+`"`), nil
-}
-
-// ExactInstant is an Instant that marshals with its microseconds.
-type ExactInstant Instant
-
-// MarshalJSON implements json.Marshaler.
-func (at ExactInstant) MarshalJSON() ([]byte, error) {
-	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMicros+`"`), nil
-}
-
-// Rounded is a number that marshals with at most two decimals.
-type Rounded float64
-
-// MarshalJSON implements json.Marshaler.
-func (v Rounded) MarshalJSON() ([]byte, error) { return AppendFloat(nil, float64(v)), nil }

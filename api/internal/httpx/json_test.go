@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"queend/api/wire"
 )
 
 func TestAnErrorBodyIsJSONWhateverTheText(t *testing.T) {
@@ -44,7 +46,7 @@ func TestAppendTimeMatchesTimeFormat(t *testing.T) {
 		if i%2 == 0 {
 			at = -at
 		}
-		for _, layout := range []string{LayoutMicros, LayoutMillis} {
+		for _, layout := range []string{wire.LayoutMicros, wire.LayoutMillis} {
 			want := `,"k":"` + time.UnixMicro(at).UTC().Format(layout) + `"`
 			if got := string(AppendTime(nil, "k", at, layout)); got != want {
 				t.Fatalf("%d is %s, want %s", at, got, want)

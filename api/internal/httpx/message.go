@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -125,7 +126,7 @@ func AppendHeaders(dst, stored []byte) []byte {
 func AppendOptions(dst []byte, m *segment.Message, createdAt int64) []byte {
 	dst = AppendPriority(dst, m.Priority)
 	if m.TTLSeconds != 0 {
-		dst = AppendTime(dst, "expiresAt", createdAt+int64(m.TTLSeconds)*state.Second, LayoutMicros)
+		dst = AppendTime(dst, "expiresAt", createdAt+int64(m.TTLSeconds)*state.Second, wire.LayoutMicros)
 	}
 	return dst
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/job"
 )
 
@@ -36,14 +37,8 @@ func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (
 
 // cancelledJob is the job for the first group that it was cancelled for, or else for the first of all.
 type cancelledJob struct {
-	jobView
-	Groups []jobOfGroup `json:"groups"`
-}
-
-type jobOfGroup struct {
-	Group           string `json:"group"`
-	State           string `json:"state"`
-	CancelRequested bool   `json:"cancelRequested,omitempty"`
+	wire.Job
+	Groups []wire.JobOfGroup `json:"groups"`
 }
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/cancel", httpx.ReadWrite, httpx.ByPath,
@@ -63,9 +58,11 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 	}
 	warnOfGroup(r, all)
 	shown := slices.IndexFunc(all, func(j job.Job) bool { return j.CancelRequested || j.State == "cancelled" })
-	out := &cancelledJob{jobView: jobOf(scope.Queue, &all[max(shown, 0)])}
+	out := &cancelledJob{Job: jobOf(scope.Queue, &all[max(shown, 0)])}
 	for i := range all {
-		out.Groups = append(out.Groups, jobOfGroup{all[i].Group, string(all[i].State), all[i].CancelRequested})
+		out.Groups = append(out.Groups, wire.JobOfGroup{
+			Group: all[i].Group, State: wire.JobState(all[i].State), CancelRequested: all[i].CancelRequested,
+		})
 	}
 	return out, nil
 }
@@ -75,7 +72,7 @@ var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx
 	httpx.Audit{Action: "job.retry"})
 
 // retryJob follows rule J7.
-func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*jobView, error) {
+func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*wire.Job, error) {
 	scope, ref, err := auditedTarget(r, body)
 	if err != nil {
 		return nil, err

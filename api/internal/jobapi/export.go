@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/job"
 )
 
@@ -14,7 +15,7 @@ type outcome struct {
 	Kind  string `json:"outcome" body:"required"`
 	Group string `json:"consumerGroup,omitempty"`
 	place
-	Time     httpx.Instant   `json:"time" body:"required"`
+	Time     wire.Instant    `json:"time" body:"required"`
 	Attempts int64           `json:"attempts,omitempty"`
 	Failures int64           `json:"retryCount,omitempty"`
 	Worker   httpx.Text      `json:"worker,omitempty"`
@@ -82,7 +83,7 @@ func exportOutcomes(ctx context.Context, r *httpx.Request, body *outcomesRequest
 	for i := range records {
 		x := &records[i]
 		page.Outcomes[i] = outcome{
-			Kind: x.Kind, Group: x.Group, place: placeOf(&x.Place), Time: httpx.Instant(x.Time), Attempts: x.Attempts,
+			Kind: x.Kind, Group: x.Group, place: placeOf(&x.Place), Time: wire.Instant(x.Time), Attempts: x.Attempts,
 			Failures: x.Failures, Worker: httpx.Text(x.Worker), Error: httpx.Text(x.Error), Value: x.Value,
 			First: placeOf(&x.First), To: placeOf(&x.To), TimerKey: httpx.Text(x.Timer),
 		}

@@ -2,67 +2,29 @@
 package jobapi
 
 import (
-	"encoding/json"
-
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/job"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
 var Routes httpx.Table
 
-// jobView is a job as all routes show it. What is not known is left out.
-type jobView struct {
-	ID        string `json:"id"`
-	Queue     string `json:"queue"`
-	Partition string `json:"partition"`
-	Group     string `json:"group"`
-	State     string `json:"state,omitempty"` // absent for an unknown id among several
-
-	CancelRequested bool   `json:"cancelRequested,omitempty"`
-	Attempts        int64  `json:"attempts,omitempty"`
-	Failures        int64  `json:"retryCount,omitempty"`
-	Error           string `json:"error,omitempty"`
-	LastError       string `json:"lastError,omitempty"`
-	Worker          string `json:"worker,omitempty"`
-
-	CreatedAt      httpx.Instant `json:"createdAt,omitempty"`
-	StartedAt      httpx.Instant `json:"startedAt,omitempty"`
-	NextAttemptAt  httpx.Instant `json:"nextAttemptAt,omitempty"`
-	LeaseExpiresAt httpx.Instant `json:"leaseExpiresAt,omitempty"`
-	EndedAt        httpx.Instant `json:"endedAt,omitempty"`
-
-	Progress   json.RawMessage `json:"progress,omitempty"`
-	Result     json.RawMessage `json:"result,omitempty"`
-	Payload    json.RawMessage `json:"payload,omitempty"`
-	Incomplete bool            `json:"incomplete,omitempty"`
-
-	Message      jobMessage `json:"message,omitzero"`
-	DeadLetterID string     `json:"deadLetterId,omitempty"`
-	TimerKey     string     `json:"timerKey,omitempty"`
-}
-
-// jobMessage is where the routes of messages find a job, or its last replay.
-type jobMessage struct {
-	TxnID       string `json:"transactionId"`
-	Partition   string `json:"partition"`
-	PartitionID string `json:"partitionId"`
-	Offset      int64  `json:"offset"`
-}
-
-func jobOf(queue string, j *job.Job) jobView {
-	out := jobView{
-		ID: string(j.ID), Queue: queue, Partition: j.Partition, Group: j.Group, State: string(j.State),
-		CancelRequested: j.CancelRequested, Attempts: j.Attempts, Failures: j.Failures,
-		Error: j.Error, LastError: j.LastError, Worker: j.Worker,
-		CreatedAt: httpx.Instant(j.CreatedAt), StartedAt: httpx.Instant(j.StartedAt),
-		NextAttemptAt: httpx.Instant(j.NextAttemptAt), LeaseExpiresAt: httpx.Instant(j.LeaseExpiresAt),
-		EndedAt:  httpx.Instant(j.EndedAt),
+func jobOf(queue string, j *job.Job) wire.Job {
+	out := wire.Job{
+		ID: string(j.ID), Queue: queue, Partition: j.Partition, Group: j.Group, State: wire.JobState(j.State),
+		CancelRequested: j.CancelRequested, Attempts: j.Attempts, RetryCount: j.Failures, Error: j.Error,
+		LastError: j.LastError, Worker: j.Worker, CreatedAt: wire.Instant(j.CreatedAt).String(),
+		StartedAt: wire.Instant(j.StartedAt).String(), NextAttemptAt: wire.Instant(j.NextAttemptAt).String(),
+		LeaseExpiresAt: wire.Instant(j.LeaseExpiresAt).String(), EndedAt: wire.Instant(j.EndedAt).String(),
 		Progress: j.Progress, Result: j.Result, Payload: j.Payload, Incomplete: j.Incomplete, TimerKey: j.Timer,
 	}
 	if j.Offset != queend.NoOffset {
-		out.Message = jobMessage{string(j.Current.ID), j.Current.Partition, j.PartitionUUID.String(), int64(j.Offset)}
+		out.Message = wire.JobMessage{
+			TransactionID: string(j.Current.ID), Partition: j.Current.Partition, PartitionID: j.PartitionUUID.String(),
+			Offset: int64(j.Offset),
+		}
 	}
 	if !j.DeadLetter.IsZero() {
 		out.DeadLetterID = j.DeadLetter.String()
@@ -70,8 +32,8 @@ func jobOf(queue string, j *job.Job) jobView {
 	return out
 }
 
-func jobsOf(queue string, all []job.Job) []jobView {
-	out := make([]jobView, len(all))
+func jobsOf(queue string, all []job.Job) []wire.Job {
+	out := make([]wire.Job, len(all))
 	for i := range all {
 		out[i] = jobOf(queue, &all[i])
 	}

@@ -10,6 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/job"
 	"queend/internal/state"
 )
@@ -65,7 +66,7 @@ func warnOfGroup(r *httpx.Request, jobs []job.Job) {
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
 	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
 
-func getJob(_ context.Context, r *httpx.Request) (*jobView, error) {
+func getJob(_ context.Context, r *httpx.Request) (*wire.Job, error) {
 	scope, ref, err := jobSelector{}.target(r)
 	if err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func (ids *jobIDs) Decode(f httpx.Field) error {
 }
 
 type jobList struct {
-	Jobs []jobView `json:"jobs"`
+	Jobs []wire.Job `json:"jobs"`
 }
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.AnswerBody("jobs", getJobs),
@@ -138,8 +139,8 @@ func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, 
 }
 
 type jobPage struct {
-	Jobs []jobView `json:"jobs"`
-	Next *string   `json:"next"` // null at the end
+	Jobs []wire.Job `json:"jobs"`
+	Next *string    `json:"next"` // null at the end
 
 	Counts        map[string]int64 `json:"counts,omitempty"`
 	CountsPartial bool             `json:"countsPartial,omitempty"`
@@ -158,7 +159,7 @@ func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := &jobPage{Jobs: []jobView{}}
+	page := &jobPage{Jobs: []wire.Job{}}
 	if query.State != "" || !wantsCounts {
 		query.Scope = scope
 		found, err := r.Broker.Jobs.List(ctx, query)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/kv"
 	"queend/internal/state"
@@ -96,7 +97,7 @@ func appendListedTime(dst []byte, key string, at int64) []byte {
 	if at == state.Never {
 		return httpx.AppendNull(dst, key)
 	}
-	return httpx.AppendTime(dst, key, at, httpx.LayoutMicros)
+	return httpx.AppendTime(dst, key, at, wire.LayoutMicros)
 }
 
 // appendNextPage appends what a client needs to ask for the next page (K21).

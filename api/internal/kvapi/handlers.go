@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/kv"
 )
@@ -123,12 +124,6 @@ func listKeys(r *httpx.Request) {
 	})
 }
 
-// KeyCount is an element of the list of namespaces.
-type KeyCount struct {
-	Namespace string `json:"namespace"`
-	Keys      int    `json:"keys"`
-}
-
 var _ = Routes.Add("GET /api/v1/resources/kv/namespaces", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listNamespaces),
 	httpx.FamilyKV)
 
@@ -151,7 +146,7 @@ func listNamespaces(r *httpx.Request) {
 			if err := o.Next(); err != nil {
 				return err
 			}
-			o.Value(KeyCount{ns.Name, ns.Keys})
+			o.Value(wire.KeyCount{Name: ns.Name, Keys: ns.Keys})
 		}
 		o.Text("]}")
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/engine"
 	"queend/internal/stream"
 )
@@ -79,28 +80,10 @@ func decodeRegistration(body []byte, top httpx.Place) (req stream.Registration, 
 	return req, cmp.Or(errs[:]...)
 }
 
-// streamQuery is one registered query.
-type streamQuery struct {
-	ID         string        `json:"id"`
-	Name       string        `json:"name"`
-	Source     string        `json:"sourceQueue"`
-	Sink       *string       `json:"sinkQueue"`
-	ConfigHash string        `json:"configHash"`
-	Rows       int           `json:"rows"`
-	Created    httpx.Instant `json:"createdAt"`
-	Updated    httpx.Instant `json:"updatedAt"`
-}
-
-type queriesPage struct {
-	Queries   []streamQuery `json:"queries"`
-	Truncated bool          `json:"truncated"`
-	Next      *string       `json:"nextAfter"`
-}
-
 var _ = Routes.Add("GET /api/v1/resources/streams", httpx.ReadOnly, httpx.Filtered,
 	httpx.Answer("list queries", listQueries), httpx.Params("after limit:integer"))
 
-func listQueries(ctx context.Context, r *httpx.Request) (*queriesPage, error) {
+func listQueries(ctx context.Context, r *httpx.Request) (*wire.QueriesPage, error) {
 	after, limit := r.Query.Text("after", ""), r.Query.Limit(100, 1000)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
@@ -109,15 +92,18 @@ func listQueries(ctx context.Context, r *httpx.Request) (*queriesPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := queriesPage{Queries: make([]streamQuery, len(found)), Truncated: more}
+	page := wire.QueriesPage{Queries: make([]wire.StreamQuery, len(found)), Truncated: more}
 	for i, q := range found {
-		page.Queries[i] = streamQuery{q.ID.String(), q.Name, q.Source, nil, q.ConfigHash, q.Rows, httpx.InstantOf(r.Clock(), q.Created), httpx.InstantOf(r.Clock(), q.Updated)}
+		page.Queries[i] = wire.StreamQuery{
+			ID: q.ID.String(), Name: q.Name, SourceQueue: q.Source, ConfigHash: q.ConfigHash, Rows: q.Rows,
+			CreatedAt: httpx.InstantOf(r.Clock(), q.Created), UpdatedAt: httpx.InstantOf(r.Clock(), q.Updated),
+		}
 		if q.Sink != "" {
-			page.Queries[i].Sink = &q.Sink
+			page.Queries[i].SinkQueue = &q.Sink
 		}
 	}
 	if more {
-		page.Next = &found[len(found)-1].Name
+		page.NextAfter = &found[len(found)-1].Name
 	}
 	return &page, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/stream"
 )
@@ -53,7 +54,7 @@ func readState(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 func appendRow(dst []byte, clock broker.Clock, row stream.Row) []byte {
 	dst = httpx.AppendString(append(dst, `{"key":`...), row.Key)
 	dst = append(httpx.AppendKey(dst, "value"), row.Value...)
-	return append(httpx.AppendTime(dst, "updated_at", clock.Wall(row.Updated), httpx.LayoutMillis), '}')
+	return append(httpx.AppendTime(dst, "updated_at", clock.Wall(row.Updated), wire.LayoutMillis), '}')
 }
 
 // decodeRead decodes a state read. A filter of the wrong type is no filter (ST18).

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/timer"
 )
 
@@ -24,14 +25,6 @@ func search(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	return pageOf(ctx, r, q)
 }
 
-type timersCancelled struct {
-	Queue     string `json:"queue"`
-	DryRun    bool   `json:"dryRun"`
-	Cancelled int    `json:"cancelled"`
-	Remaining int    `json:"remaining"`
-	Before    string `json:"before,omitempty"` // of a dry run
-}
-
 type timerSelection struct {
 	Prefix string      `json:"prefix,omitempty" body:"null filter"`
 	Before *httpx.Time `json:"before,omitempty" body:"null filter"`
@@ -44,7 +37,7 @@ var _ = Routes.Add("POST /api/v1/resources/timers/:queue/cancel", httpx.AdminOnl
 
 // cancelMany cancels the selected timers of a queue (T30). Its route is not a DELETE of the queue's timers,
 // because the cancel of one timer would become that if its key were empty.
-func cancelMany(ctx context.Context, r *httpx.Request, body *timerSelection) (*timersCancelled, error) {
+func cancelMany(ctx context.Context, r *httpx.Request, body *timerSelection) (*wire.TimersCancelled, error) {
 	s := timer.Selection{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: body.Prefix, Before: (*int64)(body.Before),
 		DryRun: body.DryRun,
@@ -53,9 +46,11 @@ func cancelMany(ctx context.Context, r *httpx.Request, body *timerSelection) (*t
 	if err != nil {
 		return nil, err
 	}
-	out := timersCancelled{Queue: s.Queue, DryRun: s.DryRun, Cancelled: res.Cancelled, Remaining: res.Remaining}
+	out := wire.TimersCancelled{
+		Queue: s.Queue, DryRun: s.DryRun, Cancelled: int64(res.Cancelled), Remaining: int64(res.Remaining),
+	}
 	if s.DryRun {
-		out.Before = formatTime(res.Before)
+		out.Before = wire.ExactInstant(res.Before)
 	}
 	return &out, nil
 }
@@ -97,4 +92,4 @@ func fire(ctx context.Context, r *httpx.Request, body *timerToFire) (*timerFired
 	return &out, nil
 }
 
-func formatTime(micros int64) string { return time.UnixMicro(micros).UTC().Format(httpx.LayoutMicros) }
+func formatTime(micros int64) string { return time.UnixMicro(micros).UTC().Format(wire.LayoutMicros) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/timer"
 )
 
@@ -38,7 +39,7 @@ func appendTimer(dst []byte, t *timer.Info) []byte {
 	dst = httpx.AppendString(append(dst, `"queue":`...), t.Queue)
 	dst = httpx.AppendText(dst, "timerKey", t.Key)
 	dst = httpx.AppendText(dst, "partition", t.Partition)
-	dst = httpx.AppendTime(dst, "deliverAt", t.DeliverAt, httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "deliverAt", t.DeliverAt, wire.LayoutMicros)
 	dst = httpx.AppendText(dst, "txn", t.TxnID)
 	dst = httpx.AppendID(dst, "messageId", t.MessageID)
 	dst = httpx.AppendBool(dst, "payloadZstd", false)
@@ -47,8 +48,8 @@ func appendTimer(dst []byte, t *timer.Info) []byte {
 	dst = httpx.AppendInt(dst, "attempts", t.Attempts)
 	dst = httpx.AppendTextIf(dst, "lastError", t.LastError != "", t.LastError)
 	dst = httpx.AppendBool(dst, "claimed", false)
-	dst = httpx.AppendTime(dst, "createdAt", t.CreatedAt, httpx.LayoutMicros)
-	dst = httpx.AppendTime(dst, "updatedAt", t.UpdatedAt, httpx.LayoutMicros)
+	dst = httpx.AppendTime(dst, "createdAt", t.CreatedAt, wire.LayoutMicros)
+	dst = httpx.AppendTime(dst, "updatedAt", t.UpdatedAt, wire.LayoutMicros)
 	if t.Headers != nil {
 		dst = httpx.AppendRaw(dst, "headers", t.Headers)
 	}
@@ -138,29 +139,20 @@ func checkCount(q *httpx.Query, prefix string) error {
 	return nil
 }
 
-type timerQueues struct {
-	Queues []TimerQueue `json:"queues"`
-}
-
-// TimerQueue sums up the timers of one queue.
-type TimerQueue struct {
-	Queue         string        `json:"queue"`
-	Timers        int           `json:"timers"`
-	NextDeliverAt httpx.Instant `json:"nextDeliverAt"`
-	Encrypts      bool          `json:"encryptionEnabled,omitempty"`
-}
-
 var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtered, httpx.Answer("timers", listQueues),
 	httpx.FamilyTimers, httpx.Strict)
 
-func listQueues(ctx context.Context, r *httpx.Request) (*timerQueues, error) {
+func listQueues(ctx context.Context, r *httpx.Request) (*wire.TimerQueues, error) {
 	queues, err := r.Broker.Timers.Queues(ctx, r.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	out := timerQueues{Queues: make([]TimerQueue, len(queues))}
+	out := wire.TimerQueues{Queues: make([]wire.TimerQueue, len(queues))}
 	for i, q := range queues {
-		out.Queues[i] = TimerQueue{q.Queue, q.Timers, httpx.Instant(q.NextDeliverAt), q.Encrypts}
+		out.Queues[i] = wire.TimerQueue{
+			Queue: q.Queue, Timers: int64(q.Timers), NextDeliverAt: wire.Instant(q.NextDeliverAt),
+			EncryptionEnabled: q.Encrypts,
+		}
 	}
 	return &out, nil
 }

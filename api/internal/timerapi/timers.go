@@ -3,6 +3,7 @@ package timerapi
 
 import (
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/timer"
 )
 
@@ -69,7 +70,8 @@ func AppendResult(dst []byte, res *timer.Result) []byte {
 	if res.MessageID.IsZero() {
 		return dst
 	}
-	return httpx.AppendTime(httpx.AppendID(dst, "messageId", res.MessageID), "deliverAt", res.DeliverAt, httpx.LayoutMicros)
+	return httpx.AppendTime(httpx.AppendID(dst, "messageId", res.MessageID), "deliverAt", res.DeliverAt,
+		wire.LayoutMicros)
 }
 
 // appendObject appends a result as an object of its own.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 )
@@ -40,7 +41,7 @@ func AuditCommand(c *command.Console) *cli.Command {
 		entries, err := collect(r, n, func(after string, limit int) ([]client.AuditEntry, string, error) {
 			q.After, q.Limit = after, limit
 			page, err := Request(r, r.Audit, q)
-			return page.Entries, page.NextAfter, err
+			return page.Entries, wire.OrZero(page.NextAfter), err
 		})
 		return printList(r, "matching changes", auditColumns, entries, err, func(e *client.AuditEntry) []any {
 			action := command.Cyan.Cell(e.Action)
@@ -48,8 +49,9 @@ func AuditCommand(c *command.Console) *cli.Command {
 				action = command.Yellow.Cell(e.Action + " (uncertain)")
 			}
 			return []any{
-				e.Time, command.OrDash(e.Subject), command.Detail(e.Address), action, command.OrDash(e.Queue), command.OrDash(e.Group), command.OrDash(e.Partition),
-				command.Excerpt(command.Compact(e.Details)),
+				e.Time, command.OrDash(wire.OrZero(e.Subject)), command.Detail(e.Address), action,
+				command.OrDash(wire.OrZero(e.Queue)), command.OrDash(wire.OrZero(e.Group)),
+				command.OrDash(wire.OrZero(e.Partition)), command.Excerpt(command.Compact(e.Details)),
 			}
 		})
 	})

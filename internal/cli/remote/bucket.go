@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -28,20 +29,15 @@ stopped, or if an object is lost, and with 6 if the broker has no bucket.`)
 			return r.Failed(err)
 		case !s.Enabled:
 			r.Note("%v", errNoBucket)
-			r.explainOffload(s.Offload)
+			r.explainOffload(&s.Offload)
 			return exit.Empty
 		case r.JSON:
 			r.PrintJSON(s)
 		default:
 			r.printBucket(&s)
 		}
-		if s.Reaches == "" || s.Error != "" {
+		if s.Reaches == 0 || s.Error != "" || s.Offload.Error != "" || s.Offload.LostObjects > 0 {
 			return exit.Failure
-		}
-		if o := s.Offload; o != nil {
-			if o.Error != "" || o.LostObjects > 0 {
-				return exit.Failure
-			}
 		}
 		return exit.OK
 	})
@@ -73,21 +69,21 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	switch {
 	case s.Finding:
 		t.Row("reaches", command.Red.Cell("in doubt: the check has found a problem"))
-	case s.Reaches != "" || s.Error != "" || s.Forked:
-		t.Row("reaches", cmp.Or(s.Reaches, "unknown"))
+	case s.Reaches != 0 || s.Error != "" || s.Forked:
+		t.Row("reaches", cmp.Or(s.Reaches.String(), "unknown"))
 	case s.Checking:
 		t.Row("reaches", "checking the bucket")
 	default:
 		t.Row("reaches", command.Yellow.Cell("waiting for a base"))
 	}
-	t.Row("lag", command.FormatAge(s.LagSeconds))
-	if s.BaseAt != "" {
-		t.Row("newest base", s.BaseAt+", "+command.FormatBytes(s.BaseBytes))
+	t.Row("lag", command.FormatAge(float64(s.LagSeconds)))
+	if s.BaseAt != 0 {
+		t.Row("newest base", s.BaseAt.String()+", "+command.FormatBytes(s.BaseBytes))
 	}
-	if s.GapAt != "" {
+	if s.GapAt != 0 {
 		t.Row("last gap", command.Yellow.Cell(s.GapAt))
 	}
-	if o := s.Offload; o != nil {
+	if o := s.Offload; !reflect.ValueOf(o).IsZero() {
 		t.Row("offloaded", command.FormatBytes(o.ColdBytes))
 		t.Row("objects", fmt.Sprintf("%d (%s)", o.Objects, command.FormatBytes(o.ObjectBytes)))
 		t.Row("due", command.FormatBytes(o.EligibleBytes))
@@ -97,14 +93,11 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	if s.Error != "" {
 		r.Explain("%s", s.Error)
 	}
-	r.explainOffload(s.Offload)
+	r.explainOffload(&s.Offload)
 }
 
-// explainOffload says what an operator must know or do about the objects. o may be nil.
+// explainOffload says what an operator must know or do about the objects.
 func (r *Remote) explainOffload(o *client.OffloadStatus) {
-	if o == nil {
-		return
-	}
 	if o.Error != "" {
 		r.Explain("offloading: %s", o.Error)
 	}

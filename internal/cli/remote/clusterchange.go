@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 )
@@ -153,10 +154,13 @@ ends when the new leader serves. Requests wait meanwhile.`)
 		if err != nil {
 			return r.Failed(err)
 		}
-		if to != 0 && view.Leader != to || to == 0 && view.Leader == before.Leader {
-			return r.Failed(fmt.Errorf("member %d has won the election instead; try again", view.Leader))
+		leader := wire.OrZero(view.Leader)
+		missed := to != 0 && leader != to
+		stayed := to == 0 && leader == wire.OrZero(before.Leader)
+		if missed || stayed {
+			return r.Failed(fmt.Errorf("member %d has won the election instead; try again", leader))
 		}
-		return r.Result(view, "member %d at %s leads", view.Leader, findMember(&view, view.Leader).Address)
+		return r.Result(view, "member %d at %s leads", leader, findMember(&view, leader).Address)
 	})
 }
 
@@ -164,7 +168,9 @@ ends when the new leader serves. Requests wait meanwhile.`)
 func (r *Remote) awaitLeader(wanted, after uint64) (client.Cluster, error) {
 	for began := time.Now(); ; time.Sleep(clusterPoll) {
 		view, err := Read(r, r.Cluster)
-		if err != nil || view.Ready && (view.Leader == wanted || view.Term > after) {
+		decided := wire.OrZero(view.Leader) == wanted || view.Term > after
+		elected := view.Ready && decided
+		if err != nil || elected {
 			return view, err
 		}
 		if time.Since(began) > r.timeout {
@@ -197,7 +203,7 @@ older program refuses to start.`)
 // checkLeaderUpgraded fails if other members know a later version, but the leader does not. Such a leader
 // would report success, because the cluster already has the highest version that it knows.
 func checkLeaderUpgraded(view *client.Cluster) error {
-	leader := findMember(view, view.Leader)
+	leader := findMember(view, wire.OrZero(view.Leader))
 	knowsMore := func(m client.ClusterMember) bool { return m.MaxVersion > leader.MaxVersion }
 	if leader.MaxVersion == view.Version && slices.ContainsFunc(view.Members, knowsMore) {
 		return fmt.Errorf("the leader, member %d at %s, knows only version %d: upgrade its program first",

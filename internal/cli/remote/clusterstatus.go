@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
@@ -55,11 +56,12 @@ func printCluster(c *command.Console, view *client.Cluster) {
 	if view.Voters == 0 {
 		summary = "of which this member knows no other yet: ask another"
 	}
-	c.Printf("%s\n", command.Paragraph(c.Width, "", fmt.Sprintf("cluster %s, %s", command.OrDash(view.ID), summary)))
+	id := command.OrDash(wire.OrZero(view.ID))
+	c.Printf("%s\n", command.Paragraph(c.Width, "", fmt.Sprintf("cluster %s, %s", id, summary)))
 	t := c.NewTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"
-		if m.ID == view.Leader {
+		if m.ID == wire.OrZero(view.Leader) {
 			role = "leader"
 		} else if m.Role == "learner" {
 			role = m.Role

@@ -166,11 +166,11 @@ func (r *Remote) reportErasure(req client.QueueErase, res eraseResult) int {
 	}
 	switch {
 	case r.JSON:
-	case res.BucketUntil.IsZero():
+	case res.BucketUntil == nil:
 		r.Printf("backups that were made before now still hold the data, until you delete them\n")
 	default:
 		r.Printf("older backups and retired objects in the bucket still hold the data until %s\n",
-			command.FormatTime(res.BucketUntil))
+			command.FormatTime(res.BucketUntil.Time()))
 		r.Printf("so do earlier timelines and backup files, until you delete them\n")
 	}
 	return code

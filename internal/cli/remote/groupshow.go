@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
@@ -73,7 +74,7 @@ func groupShowCommand(c *command.Console) *cli.Command {
 		rows, err := collect(r, n, func(after string, limit int) ([]client.GroupPartition, string, error) {
 			q.After, q.Limit = after, limit
 			page, err := Request(r, r.GroupPartitions, q)
-			return page.Partitions, page.NextAfter, err
+			return page.Partitions, wire.OrZero(page.NextAfter), err
 		})
 		if err != nil {
 			return r.Failed(r.nameMissingGroup(q.Subscription, err))
@@ -103,25 +104,26 @@ func groupPartitionCells(p *client.GroupPartition) []any {
 		"ready": command.Green, "leased": command.Cyan, "idle": command.Plain, "damaged": command.Red, "storage_unavailable": command.Red,
 	}
 	state := command.Yellow.Cell(p.State)
-	if s, known := colour[p.State]; known {
+	if s, known := colour[string(p.State)]; known {
 		state = s.Cell(p.State)
 	}
 	var age, offset, id any = "-", "-", "-"
 	if p.Lag > 0 {
-		age = command.FormatAge(float64(p.OldestAgeSeconds))
+		age = command.FormatAge(float64(wire.OrZero(p.OldestAgeSeconds)))
 	}
-	if p.Head != nil {
+	if p.Head != (client.Head{}) {
 		offset, id = p.Head.Offset, p.Head.TransactionID
 	}
-	failure := command.Red.Cell(command.Truncate(p.LastError, 60))
-	if p.LastError == "" {
-		failure = command.Plain.Cell("-")
+	failure := command.Plain.Cell("-")
+	if p.LastError != nil {
+		failure = command.Red.Cell(command.Truncate(*p.LastError, 60))
 	}
+	worker := cmp.Or(wire.OrZero(p.Worker), wire.OrZero(p.Address), "-")
 	return []any{
 		p.Partition, command.Highlight(command.Yellow, p.Lag),
 		command.Optional(p.Jobs.Ready), command.Optional(p.Jobs.Running), command.Optional(p.Jobs.Delayed),
 		age, state, command.Optional(p.Priority),
-		command.Detail(command.TimeUntil(p.Until)), command.Detail(offset), command.Detail(id),
-		command.Detail(p.RetryCount), command.Detail(cmp.Or(p.Worker, p.Address, "-")), command.Excerpt(failure),
+		command.Detail(command.TimeUntil(wire.OrZero(p.Until).String())), command.Detail(offset), command.Detail(id),
+		command.Detail(p.RetryCount), command.Detail(worker), command.Excerpt(failure),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend"
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 )
@@ -43,12 +44,12 @@ func LeasesCommand(c *command.Console) *cli.Command {
 		"Lists the live leases, one line per partition. Exits with 6 if there are none."+leaseColumns.Help("Columns"))
 	page := func(q client.WorkQuery) ([]client.Lease, string, error) {
 		page, err := Request(r, r.Leases, q)
-		return page.Leases, page.NextAfter, err
+		return page.Leases, wire.OrZero(page.NextAfter), err
 	}
 	return listWork(r, "leases", leaseColumns, page, func(l *client.Lease) []any {
-		return []any{l.Queue, l.Group, l.Partition, command.Cyan.Cell(command.OrDash(l.Worker)),
-			command.Detail(command.OrDash(l.Address)), command.Detail(command.OrDash(l.Subject)),
-			command.Detail(l.Messages), command.Detail(command.TimeSince(l.Since)), command.TimeUntil(l.Until), l.ID}
+		worker, address, subject := holderCells(l.Holder)
+		return []any{l.Queue, l.Group, l.Partition, worker, address, subject, command.Detail(l.Messages),
+			command.Detail(command.TimeSince(l.Since.String())), command.TimeUntil(l.Until.String()), l.ID}
 	})
 }
 
@@ -58,13 +59,12 @@ func WorkersCommand(c *command.Console) *cli.Command {
 			workerColumns.Help("Columns"))
 	page := func(q client.WorkQuery) ([]client.Worker, string, error) {
 		page, err := Request(r, r.Workers, q)
-		return page.Workers, page.NextAfter, err
+		return page.Workers, wire.OrZero(page.NextAfter), err
 	}
 	return listWork(r, "workers", workerColumns, page, func(w *client.Worker) []any {
-		return []any{w.Queue, w.Group, command.Cyan.Cell(command.OrDash(w.Worker)),
-			command.Detail(command.OrDash(w.Address)), command.Detail(command.OrDash(w.Subject)),
-			command.TimeSince(w.LastPollAt), command.Detail(w.Waiting), w.Leases,
-			command.Highlight(command.Red, w.ExpiredLeases)}
+		worker, address, subject := holderCells(w.Holder)
+		return []any{w.Queue, w.Group, worker, address, subject, command.TimeSince(wire.OrZero(w.LastPollAt).String()),
+			command.Detail(w.Waiting), w.Leases, command.Highlight(command.Red, w.ExpiredLeases)}
 	})
 }
 
@@ -110,4 +110,9 @@ once, and an ack of its holder is rejected. queend leases prints the ids. Exits 
 		}
 		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n}, "released %s", what)
 	})
+}
+
+func holderCells(h client.Holder) (worker, address, subject any) {
+	text := func(member *string) string { return command.OrDash(wire.OrZero(member)) }
+	return command.Cyan.Cell(text(h.Worker)), command.Detail(text(h.Address)), command.Detail(text(h.Subject))
 }

@@ -23,10 +23,10 @@ func describeLoss(l client.Loss) string {
 	switch {
 	case l.Reason == "deadLetterRetentionSeconds":
 		what = command.Count(l.Messages, "dead letter")
-	case l.Group != "":
-		what = fmt.Sprintf("%s that group %q had not consumed", command.Count(l.Messages, "message"), l.Group)
+	case l.Group != nil:
+		what = fmt.Sprintf("%s that group %q had not consumed", command.Count(l.Messages, "message"), *l.Group)
 	}
-	return fmt.Sprintf("%s removed %s, most recently %s ago", l.Reason, what, command.TimeSince(l.LastAt))
+	return fmt.Sprintf("%s removed %s, most recently %s ago", l.Reason, what, command.TimeSince(l.LastAt.String()))
 }
 
 // lossFindings explains the losses of a queue without groups, for which the broker has no diagnosis.
@@ -53,8 +53,7 @@ func (r *Remote) noteLosses(queues []client.QueueBacklog) {
 		if len(q.RemovedUnconsumed) == 0 {
 			continue
 		}
-		last, err := time.Parse(time.RFC3339, q.RemovedUnconsumed[0].LastAt)
-		if err != nil || time.Since(last) < 24*time.Hour {
+		if time.Since(q.RemovedUnconsumed[0].LastAt.Time()) < 24*time.Hour {
 			names = append(names, q.Queue)
 		}
 	}

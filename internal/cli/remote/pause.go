@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 )
@@ -60,7 +61,8 @@ func (r *Remote) setPause(change func(context.Context, client.Subscription) (cli
 		r.notePausedKeys(r.subscription())
 		return r.Result(state, "group %q receives the messages of queue %q", state.Group, state.Queue)
 	}
-	until := cmp.Or(state.Until, "you run: "+r.commandLine("group resume", nil, state.Group, state.Queue))
+	resume := r.commandLine("group resume", nil, state.Group, state.Queue)
+	until := cmp.Or(wire.OrZero(state.Until).String(), "you run: "+resume)
 	return r.Result(state, "group %q is paused on queue %q until %s", state.Group, state.Queue, until)
 }
 

@@ -49,7 +49,7 @@ and delayed messages.`+eraseHelp+command.TimeHelp+ConfirmHelp)
 		}
 		return g.run("remove "+describePurge(purge, isPool, planned), planned, func() int {
 			confirmed := purge
-			confirmed.DryRun, confirmed.Before = false, planned.Before
+			confirmed.DryRun, confirmed.Before = false, planned.Before.Time()
 			done, err := Request(r, r.PurgeQueue, confirmed)
 			if err != nil {
 				return r.Failed(err)

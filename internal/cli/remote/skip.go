@@ -29,8 +29,8 @@ that -offset names.`+ConfirmHelp)
 			return r.Failed(r.nameMissing(skip.Queue, skip.Partition, err))
 		}
 		what := "the damaged message"
-		if planned.TransactionID != "" {
-			what = fmt.Sprintf("message %q", planned.TransactionID)
+		if planned.TransactionID != nil {
+			what = fmt.Sprintf("message %q", *planned.TransactionID)
 		}
 		what += fmt.Sprintf(" at offset %d of partition %q for group %q", planned.Offset, planned.Partition, skip.Group)
 		if skip.DeadLetter {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
@@ -96,7 +97,7 @@ func (r *Remote) listAttention() int {
 	var rows []attention
 	unmeasured := 0
 	for _, q := range report.Queues {
-		if q.MeasuredAt == "" {
+		if q.MeasuredAt == nil {
 			unmeasured++
 		} else if q.Status == "no_group" {
 			q.Groups = []client.GroupBacklog{{Status: q.Status, Lag: q.Backlog, OldestAgeSeconds: q.OldestAgeSeconds}}
@@ -109,10 +110,12 @@ func (r *Remote) listAttention() int {
 	}
 	order := statuses.Names()
 	slices.SortStableFunc(rows, func(x, y attention) int {
-		return cmp.Or(slices.Index(order, x.Status)-slices.Index(order, y.Status), cmp.Compare(y.OldestAgeSeconds, x.OldestAgeSeconds))
+		byAge := cmp.Compare(wire.OrZero(y.OldestAgeSeconds), wire.OrZero(x.OldestAgeSeconds))
+		return cmp.Or(slices.Index(order, x.Status)-slices.Index(order, y.Status), byAge)
 	})
 	printRows(r, attentionColumns, rows, func(a *attention) []any {
-		return []any{a.Queue, cmp.Or(a.Group, "-"), statusStyles[a.Status].Cell(a.Status), a.Lag, command.FormatAge(float64(a.OldestAgeSeconds))}
+		age := command.FormatAge(float64(wire.OrZero(a.OldestAgeSeconds)))
+		return []any{a.Queue, cmp.Or(a.Group, "-"), statusStyles[a.Status].Cell(a.Status), a.Lag, age}
 	})
 	if report.PopMaintenance || report.PushMaintenance {
 		r.Suggest("maintenance is on; to see which kind, run", r.commandLine("maintenance", nil))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 )
@@ -23,12 +24,12 @@ func StreamsCommand(c *command.Console) *cli.Command {
 	return r.listAction(0, func(n int) int {
 		queries, err := collect(r, n, r.StreamPage)
 		return printList(r, "stream queries", streamColumns, queries, err, func(q *client.StreamQuery) []any {
-			return []any{q.Name, q.SourceQueue, command.OrDash(q.SinkQueue), q.Rows, q.CreatedAt}
+			return []any{q.Name, q.SourceQueue, command.OrDash(wire.OrZero(q.SinkQueue)), q.Rows, q.CreatedAt}
 		})
 	})
 }
 
 func (r *Remote) StreamPage(after string, limit int) ([]client.StreamQuery, string, error) {
 	page, err := Read(r, func(ctx context.Context) (client.StreamQueryPage, error) { return r.StreamQueries(ctx, after, limit) })
-	return page.Queries, page.NextAfter, err
+	return page.Queries, wire.OrZero(page.NextAfter), err
 }

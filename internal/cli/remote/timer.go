@@ -92,7 +92,7 @@ func matchingQueues(all []client.TimerQueue, query client.TimerQuery) []client.T
 	all = slices.DeleteFunc(all, func(q client.TimerQueue) bool {
 		return !strings.HasPrefix(q.Queue, query.Prefix) || !strings.Contains(q.Queue, query.Contains)
 	})
-	if query.ByDue { // the times are in UTC and of one length
+	if query.ByDue {
 		slices.SortStableFunc(all, func(a, b client.TimerQueue) int { return cmp.Compare(a.NextDeliverAt, b.NextDeliverAt) })
 	}
 	return all

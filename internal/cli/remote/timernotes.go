@@ -40,7 +40,7 @@ func (r *Remote) noteTimersDue(queue string) {
 		return
 	}
 	timers := command.Count(q.Timers, "pending timer")
-	if due, err := time.Parse(time.RFC3339Nano, q.NextDeliverAt); err != nil || time.Since(due) < overdueAfter {
+	if time.Since(q.NextDeliverAt.Time()) < overdueAfter {
 		r.Explain("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
 		return
 	}

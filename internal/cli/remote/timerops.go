@@ -30,7 +30,7 @@ func (r *Remote) cancelTimers(g *guard, s client.TimerSelection) int {
 		return r.Failed(err)
 	}
 	return g.run(fmt.Sprintf("cancel %s %s", countTimers(planned.Cancelled), which), planned, func() int {
-		s.DryRun, s.Before = false, planned.Before
+		s.DryRun, s.Before = false, planned.Before.Time()
 		done, err := Request(r, r.CancelTimers, s)
 		if err != nil {
 			return r.Failed(err)

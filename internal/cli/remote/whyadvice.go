@@ -2,8 +2,8 @@ package remote
 
 import (
 	"fmt"
-	"time"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -26,6 +26,7 @@ type advisor struct {
 // commandsFor returns the commands that fix a finding. Where only a change to the workers
 // can, it returns one that shows more. None has -yes, so those that destroy still ask.
 func (a advisor) commandsFor(f *client.Finding) []suggestion {
+	partition := wire.OrZero(f.Partition)
 	workers := suggestion{"To see the group's workers", a.r.commandLine("workers", []string{"-group", a.Group}, a.Queue)}
 	switch f.Cause {
 	case "healthy":
@@ -45,12 +46,13 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 	case "undecryptable":
 		return []suggestion{a.skipAt(f, "If the key is lost for good, to give up on the first of them")}
 	case "damaged":
-		if _, pooled := state.JobPool(f.Partition); pooled && a.options.parallel() {
+		if _, pooled := state.JobPool(partition); pooled && a.options.parallel() {
 			return []suggestion{a.skipAt(f, "To give up on that job")} // a seek would move all others too
 		}
 		return []suggestion{
 			a.skipAt(f, "To give up on the first damaged message"),
-			a.onGroup("To give up on all messages that wait in that partition", "seek", "-partition", f.Partition, "-to", "end"),
+			a.onGroup("To give up on all messages that wait in that partition", "seek", "-partition", partition,
+				"-to", "end"),
 		}
 	case "storage_unavailable":
 		return []suggestion{{"To see the error of the bucket", a.r.commandLine("health", nil)}}
@@ -106,7 +108,7 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		}
 	case "retry_delay":
 		// A seek to where the group is ends the delay.
-		return []suggestion{a.onGroup("To retry now", "seek", "-partition", f.Partition, "-offset", offsetOf(f))}
+		return []suggestion{a.onGroup("To retry now", "seek", "-partition", partition, "-offset", offsetOf(f))}
 	case "key_paused":
 		if f.Key != nil {
 			return []suggestion{a.onGroup("To resume the key", "resume", "-key", *f.Key)}
@@ -124,12 +126,10 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 // runLimitHours returns more than twice the length of a finding's lease. The limit applies to live leases too, so a
 // fixed one could fail the job as soon as the command is pasted.
 func runLimitHours(f *client.Finding) int64 {
-	since, sinceErr := time.Parse(time.RFC3339, f.Since)
-	until, untilErr := time.Parse(time.RFC3339, f.Until)
-	if sinceErr != nil || untilErr != nil {
+	if f.Since == 0 || f.Until == 0 {
 		return 24
 	}
-	return int64(2*until.Sub(since).Hours()) + 1
+	return int64(2*f.Until.Time().Sub(f.Since.Time()).Hours()) + 1
 }
 
 // skip suggests to dead-letter the message of a finding. Only the group's next message can be
@@ -145,7 +145,7 @@ func (a advisor) skip(f *client.Finding) suggestion {
 // has moved on.
 func (a advisor) skipAt(f *client.Finding, purpose string, flags ...string) suggestion {
 	flags = append([]string{"-offset", offsetOf(f)}, flags...)
-	return suggestion{purpose, a.r.commandLine("group skip", flags, a.Group, a.Queue, f.Partition)}
+	return suggestion{purpose, a.r.commandLine("group skip", flags, a.Group, a.Queue, wire.OrZero(f.Partition))}
 }
 
 func (a advisor) partitions() suggestion { return a.onGroup("To see the partitions", "show") }

@@ -1,0 +1,78 @@
+package wire
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// JobState is the stage of a job for one group.
+type JobState string
+
+// The states of a job. Those from JobCompleted on are final.
+const (
+	JobScheduled JobState = "scheduled" // it is delayed, or its timer has not fired
+	JobWaiting   JobState = "waiting"
+	JobRunning   JobState = "running"
+	JobRetrying  JobState = "retrying" // it was delivered, and will be again
+	JobCompleted JobState = "completed"
+	JobFailed    JobState = "failed" // it has no retries left
+	JobExpired   JobState = "expired"
+	JobCancelled JobState = "cancelled"
+	JobSkipped   JobState = "skipped" // a seek, a skip or a filter has passed it
+	JobDone      JobState = "done"    // the group has passed it, and nothing says why
+)
+
+// Final reports whether a job in this state runs again only after a seek or a replay.
+func (s JobState) Final() bool {
+	return !slices.Contains([]JobState{"", JobScheduled, JobWaiting, JobRunning, JobRetrying}, s)
+}
+
+// Job is what the broker knows of a job. What it does not know is zero.
+type Job struct {
+	ID        string   `json:"id"`
+	Queue     string   `json:"queue"`
+	Partition string   `json:"partition"`
+	Group     string   `json:"group"`
+	State     JobState `json:"state,omitempty"` // absent for an unknown id among several
+
+	CancelRequested bool   `json:"cancelRequested,omitempty"` // it is running, and its worker should stop
+	Attempts        int64  `json:"attempts,omitempty"`
+	RetryCount      int64  `json:"retryCount,omitempty"` // the failures that were charged to the retry budget
+	Error           string `json:"error,omitempty"`
+	LastError       string `json:"lastError,omitempty"` // the worker's, if Error is the broker's
+	Worker          string `json:"worker,omitempty"`
+
+	CreatedAt      string `json:"createdAt,omitempty" schema:"time"`
+	StartedAt      string `json:"startedAt,omitempty" schema:"time"`
+	NextAttemptAt  string `json:"nextAttemptAt,omitempty" schema:"time"`
+	LeaseExpiresAt string `json:"leaseExpiresAt,omitempty" schema:"time"`
+	EndedAt        string `json:"endedAt,omitempty" schema:"time"`
+
+	Progress   json.RawMessage `json:"progress,omitempty"`
+	Result     json.RawMessage `json:"result,omitempty"` // not in a listing
+	Payload    json.RawMessage `json:"payload,omitempty"`
+	Incomplete bool            `json:"incomplete,omitempty"` // the response had no room for those three
+
+	// Message is the job's message, or its last replay, for as long as the queue retains it.
+	Message      JobMessage `json:"message,omitzero"`
+	DeadLetterID string     `json:"deadLetterId,omitempty"`
+	TimerKey     string     `json:"timerKey,omitempty"`
+
+	// Groups is set by a cancel, for each group that it concerns. The document has it in CancelledJob.
+	Groups []JobOfGroup `json:"groups,omitempty" schema:"-"`
+}
+
+// JobMessage is where the routes of messages find a job, or its last replay.
+type JobMessage struct {
+	TransactionID string `json:"transactionId"`
+	Partition     string `json:"partition"`
+	PartitionID   string `json:"partitionId"`
+	Offset        int64  `json:"offset"`
+}
+
+// JobOfGroup is the state of a job for one group.
+type JobOfGroup struct {
+	Group           string   `json:"group"`
+	State           JobState `json:"state"`
+	CancelRequested bool     `json:"cancelRequested,omitempty"`
+}
