@@ -64,9 +64,6 @@ func (c *Client) timerRequests(ops []TimerOp) ([]timerRequest, error) {
 		if err = cmp.Or(op.err, err, checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID)); err != nil {
 			return nil, err
 		}
-		if !op.At.IsZero() {
-			op.Delay = time.Until(op.At) // for a broker that takes only delays
-		}
 		requests[i] = timerRequest{"schedule", float64(op.Delay.Microseconds()) / 1000, op.At.UTC(), op}
 		if op.Cancel {
 			requests[i].Op = "cancel"
