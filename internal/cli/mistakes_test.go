@@ -116,6 +116,14 @@ func TestACommandFailsIfItCannotReadTheBacklog(t *testing.T) {
 	for _, line := range []string{"queue show unread -json", "why unread", "groups"} {
 		failing.refused(exit.Failure, line, "500")
 	}
+
+	deleting := s.through(func(path string) bool {
+		if path == "/api/v1/backlog" {
+			s.do("queue delete q -yes")
+		}
+		return true
+	})
+	s.contains(deleting.do("groups"), "GROUP") // a queue that is deleted meanwhile is no failure
 }
 
 func TestACommaInAQueuePatternGetsAWarning(t *testing.T) {

@@ -66,6 +66,9 @@ func (r *Remote) statusesOf(groups []client.Group) (map[client.Subscription]stri
 		queue = ""
 	}
 	report, err := r.backlogs(queue)
+	if lacksResource(err) {
+		return found, nil // the queue was deleted since its groups were listed
+	}
 	for _, q := range report.Queues {
 		for _, g := range q.Groups {
 			found[client.Subscription{Queue: q.Queue, Group: g.Group}] = g.Status
