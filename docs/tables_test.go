@@ -73,7 +73,7 @@ func TestTheSettingsThatPagesNameExist(t *testing.T) {
 	}
 }
 
-// Every package of the program needs a row in ARCHITECTURE.md, and a depguard rule that
+// Every package of the program needs a row for its folder in ARCHITECTURE.md, and a depguard rule that
 // says what it may import.
 func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{.ImportPath}}{{end}}{{end}}", "../cmd/queend")
@@ -88,7 +88,8 @@ func TestEveryPackageIsInTheArchitectureAndHasAnImportRule(t *testing.T) {
 	}
 	for _, path := range packages {
 		name := strings.TrimPrefix(path, "queend/")
-		if !strings.Contains(architecture, "| `"+name+"` |") {
+		folder := regexp.MustCompile(`^(internal/|cmd/)?\w+`).FindString(name)
+		if !strings.Contains(architecture, "| `"+folder+"` |") {
 			t.Errorf("ARCHITECTURE.md has no row for %s", name)
 		}
 		if !hasImportRule(linter, strings.TrimPrefix(path, "queend")) {

@@ -13,6 +13,10 @@
 //	go test ./log -run '^$' -bench Commit
 //
 // See group.go for the format, writer.go for the writers, and boot.go for crash recovery.
+//
+// # Limits
+//
+//   - Damage to the last commit group after its sync cannot be told from a torn write.
 package log
 
 import (

@@ -7,6 +7,11 @@
 // Large requests are better left to goroutines, which decode them in parallel.
 //
 // The loop is built on epoll, so it works only on Linux. The package compiles on every system.
+//
+// # Design
+//
+//   - An overloaded event loop serves pushes last, and for a limited time in each batch (deferral.go). Producers then
+//     slow down in turn, instead of building a backlog that must be read from disk.
 package eventloop
 
 import (

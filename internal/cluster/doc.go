@@ -26,4 +26,11 @@
 //	keeper     the life of the broker, and its entries       tenure.go, propose.go, stream.go
 //
 // Comments cite rules such as CL3, which docs/rules/cluster-rules.md defines.
+//
+// # Where to start
+//
+//   - How a member is found to be sick, and is done without: fitness.trouble and fitness.handOverIfUnfit in
+//     fitness.go, and room.spares in room.go; problemOf in api/internal/adminapi/raft.go puts it into /health.
+//   - How the members' settings are compared: Config.shared in internal/config/shared.go, and core.differences in
+//     settings.go.
 package cluster

@@ -1,7 +1,3 @@
-// Package engine is what every request and background job shares: the state and its lock, the log,
-// the clock and the timers. It also decides whether a write may start, by the write budget and the
-// gates for the disk and the memory, and defines the errors that clients see. It knows nothing of
-// pushes, pops or segment files.
 package engine
 
 import (

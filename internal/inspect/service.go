@@ -1,11 +1,3 @@
-// Package inspect tells an operator why messages do or do not move: the state of each partition for
-// a group, the leases and workers, a diagnosis in words, and the backlog for metrics.
-//
-// [Queries] serves the other requests that only read, and [Telemetry] keeps traces, history and the audit trail.
-//
-// [Service] logs nothing. A request walks over the partitions in short holds of the state lock and
-// judges them from memory (see standing), keeps only the few that it will show, and reads the disk
-// for those. Like any listing, a result is therefore not a snapshot. Times are in microseconds.
 package inspect
 
 import (

@@ -1,13 +1,3 @@
-// Package state is the broker's state machine: the entities (queues, partitions, groups, cursors,
-// dead letters, rows and timers), the events that change them, and the snapshots that checkpoints store.
-//
-// It does no I/O, reads no clock and wakes no request. Applying the same records always gives the
-// same state, so the live broker, recovery and the offline tools all use this code. Changes are
-// reported to an [Observer].
-//
-// Fields are exported so that other packages can read them under the state lock. Only events may
-// change the logged ones, which a test enforces. All times are in microseconds since 1970,
-// on the steady clock (see [Clock]).
 package state
 
 import (

@@ -1,13 +1,3 @@
-// Package store keeps messages on disk and finds them again.
-//
-// A pushed message is first in the log and in its partition's tail in memory. A flush writes the
-// tails to an immutable segment file, merges combine small files and drop expired data, and
-// checkpoints allow the log to be deleted. A file is synced before the record that refers to it is
-// written, and deleted only after the record that retires it is synced. Old messages may move on to objects, which are
-// segment files in a bucket.
-//
-// Requests read through a [View], an [IDLookup] or a [MessageLoader], none of which reads the disk
-// under the state lock. [Store.Recover] rebuilds the state at startup.
 package store
 
 import (

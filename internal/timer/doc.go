@@ -19,4 +19,8 @@
 //	jobindex.go                     finding them by the id of their job
 //
 // Comments cite rules such as T6, which docs/rules/timer-rules.md defines.
+//
+// The body lies in a partition for the period in which the timer is due. Timers that are due together are then read
+// together, and their space is freed by deleting the partition. One that is mostly cancelled timers is compacted
+// earlier, by appending the others again.
 package timer

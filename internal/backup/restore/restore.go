@@ -3,6 +3,13 @@
 // [Survey] tells which moments the bucket offers, and [Choose] which timeline is meant (chain.go). [Run] downloads the
 // newest base before the moment (download.go), and applies the log that follows it (replay.go). It writes to the
 // bucket only for the sake of offloaded messages (objects.go). [Automatic] does all that at the start of a broker.
+//
+// # Where to start
+//
+//   - How a moment is restored from the bucket: Run in restore.go, and Rebuild.Apply in internal/store/rebuild.go.
+//   - How a restore chooses its timeline, and an empty broker restores itself: Choose in chain.go,
+//     Shipper.NoteDeparture in internal/backup/shiporigin.go, and Automatic.Run in automatic.go.
+//   - How an empty broker is kept from serving beside its backup: RefuseBackup in empty.go.
 package restore
 
 import (

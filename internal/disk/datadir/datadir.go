@@ -1,12 +1,3 @@
-// Package datadir locks a data directory, checks its format and provides durable file operations.
-// A data directory contains:
-//
-//	LOCK  FORMAT  OWNER  wal/  checkpoints/  segments/<n>.seg  dedup/  quarantine/
-//	cold/<n>.seg  cache/
-//
-// Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
-// FORMAT has the version of the whole layout. The directory of a cluster member has a layout of its
-// own (see [MemberDir]). It contains one like the above, with journal/ in place of wal/.
 package datadir
 
 import (

@@ -8,6 +8,8 @@
 // An entry is a message in a hidden queue (state.OutcomeQueueKey), with the job's id as its transaction id. It is
 // thereby flushed, indexed, replicated, backed up and trimmed by the code for messages, and takes no memory of its own.
 // Each kind has an outcome partition for each group, so counting and listing need no search.
+//
+// Code that moves a cursor without an ack must add an entry with a [Writer], or its messages will read as completed.
 package outcome
 
 import (

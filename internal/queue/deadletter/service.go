@@ -2,6 +2,11 @@
 //
 // A dead letter is a message in an internal partition of its queue. Its payload is therefore
 // logged, flushed and merged like any other, and memory holds only a small [state.DeadLetter].
+//
+// # Limits
+//
+//   - The first page of a filtered list of dead letters examines all dead letters of the queue, and every new queue
+//     is compared with all labels.
 package deadletter
 
 import (

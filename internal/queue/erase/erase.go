@@ -3,12 +3,18 @@
 // An erasure is a hidden row, so it is durable and replicated before anything is removed. It then passes three stages,
 // each of which is repeated after a crash or a change of leader:
 //
-//  1. The leader removes the messages, dead letters, timers and notes from the state (remove.go).
+//  1. The leader removes the messages, dead letters, timers and annotations from the state (remove.go).
 //  2. The leader rewrites the objects with those messages, and releases the erasure to the members (lead.go).
 //  3. Each member scrubs its own files (scrub.go). That also redacts what is in partitions that others share
 //     (redactor.go).
 //
 // The row stays for good, because a directory that is restored from the bucket may have files from before the erasure.
+//
+// # Design
+//
+//   - An erasure redacts shared partitions in place. Appending the dead letters, outcomes and traces of the others
+//     again would change their times and their order. A redacted message keeps its offset, so each member does that
+//     without a record.
 package erase
 
 import (

@@ -7,6 +7,17 @@
 // stored as a timer (delay.go, timerbody.go), which package timer fires. On a parallel queue the plan
 // chooses the partition (place.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
 // checked in messageoptions.go. A send (send.go) finds duplicates across partitions.
+//
+// # Where to start
+//
+//   - How a push waits out maintenance: Service.spoolPush in spoolpush.go, and drain.run in drain.go.
+//   - How a duplicate is decided: target.repeated in target.go within a request, and IDLookup.FindNew in
+//     internal/store/lookup.go against stored messages.
+//
+// # Limits
+//
+//   - A large spooled push takes several records, which are not cut by partition, so a power cut before the response
+//     can leave part of it.
 package produce
 
 import (

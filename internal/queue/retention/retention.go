@@ -1,10 +1,3 @@
-// Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
-// detection and acks (R85), expired dead letters, and idle partitions (R94). [Capacity] limits the backlog of a queue,
-// and [LossCounter] counts what either removes before it was consumed.
-//
-// A round examines only listed partitions. A partition is listed when the timer of its page finds it due,
-// or when a group that held it back has moved. A change of a queue's groups or options walks that queue.
-// Removing messages only logs a new first offset; the store frees their bytes in a later merge.
 package retention
 
 import (
