@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/backup/timeline"
+	"queend/internal/engine"
 )
 
 func TestABaseIsUrgentWhileTheLogContinuesNoBase(t *testing.T) {
@@ -20,7 +21,7 @@ func TestABaseIsUrgentWhileTheLogContinuesNoBase(t *testing.T) {
 		"the log has a gap":          {timeline.Base{Timeline: ours, Number: 1, Since: 6}, true},
 		"a new timeline has begun":   {timeline.Base{Timeline: other, Number: 1, Since: 7}, true},
 	} {
-		svc := NewShipper(nil, nil)
+		svc := NewShipper(&engine.Engine{}, nil)
 		svc.base.newest = row.newest
 		svc.update(func(p *progress) { p.position = position{Timeline: timeline.Timeline{ID: ours}, since: 7} })
 		assert.Equal(t, svc.baseUrgent(), row.urgent, name)

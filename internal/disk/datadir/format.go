@@ -39,7 +39,7 @@ func CheckFormat(path string) error {
 // singleFormat is ReadFormat for a directory that must not be a cluster member's.
 func singleFormat(path string) (int, error) {
 	version, err := ReadFormat(path)
-	if version == MemberFormat {
+	if version == MemberFormat && err == nil {
 		return 0, fmt.Errorf("%w: %s cannot be used on its own, because its writes would be lost to the other members; "+
 			"start it with QUEEN_RAFT_TOKEN, or restore a backup of the cluster to get a single node", ErrMember, path)
 	}
@@ -77,7 +77,22 @@ func ReadFormat(path string) (int, error) {
 	if version > NewestFormat {
 		return 0, fmt.Errorf("%w: %s: format %d, this program knows up to %d", ErrFormat, path, version, NewestFormat)
 	}
+	if version == MemberFormat {
+		return version, checkNotSingle(path)
+	}
 	return version, nil
+}
+
+// checkNotSingle finds the FORMAT of a single node in which one wrong bit has made the number that of a member.
+func checkNotSingle(path string) error {
+	hasLog, logErr := Exists(filepath.Join(path, "wal"))
+	hasReplica, replicaErr := Exists(filepath.Join(path, "replica"))
+	hasIdentity, identityErr := Exists(filepath.Join(path, "MEMBER"))
+	err := errors.Join(logErr, replicaErr, identityErr)
+	if err != nil || !hasLog || hasReplica || hasIdentity {
+		return err
+	}
+	return fmt.Errorf("%w: %s: FORMAT is that of a member, but the files are those of a single node", ErrDamaged, path)
 }
 
 // RaiseFormat durably marks the directory as having at least a format version. It must precede the
