@@ -106,6 +106,7 @@ func (m *model) configure(queue string, merge bool, set []state.Setting) *mQueue
 	isNew := q == nil
 	if isNew {
 		q = m.newQueue(queue)
+		q.opts.EncryptionEnabled = m.encrypts(queue)
 		m.queues[queue] = q
 	}
 	ns, task := q.ns, q.task
