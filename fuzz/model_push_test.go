@@ -109,7 +109,7 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 // meet the partition (R40).
 func (m *model) passOver(p *mPart, now int64) {
 	for _, g := range p.q.groups {
-		if p.cursors[g] == nil && p.end() > 0 && p.lastTime() < g.seedOn(p) && now >= g.seedOn(p) {
+		if p.cursors[g] == nil && p.end() > p.first && p.lastTime() < g.seedOn(p) && now >= g.seedOn(p) {
 			p.cursors[g] = &mCursor{committed: p.end() - 1}
 		}
 	}

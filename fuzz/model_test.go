@@ -273,7 +273,7 @@ func (g *mGroup) cursor(p *mPart) *mCursor {
 		seed = g.seed
 	}
 	if seed <= p.created {
-		return &mCursor{committed: -1}
+		return &mCursor{committed: p.first - 1}
 	}
 	return &mCursor{committed: p.firstAt(seed) - 1}
 }

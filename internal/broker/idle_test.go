@@ -82,6 +82,17 @@ func (r *rig) storePosition(p consume.Position) {
 	assert.Assert(r, err == nil && out.Success, "%+v, %v", out, err)
 }
 
+func TestR72_ConflationCountsNoOffsetBeforeTheFirstOfAPartition(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "p")
+	r.leftAfter(5*state.Minute, "")
+	conflate := func(q *consume.PopRequest) { q.Group, q.Conflation = "latest", true }
+	r.popReq(conflate)
+	r.push("a", "b")
+	results := (&popped{r, r.popReq(conflate)}).want("b").ack("b=completed")
+	assert.Equal(t, results[0].Conflated, int64(1))
+}
+
 func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "p")

@@ -12,7 +12,7 @@ func ImpliedOffset(g *state.Group, p *state.Partition, lookup *IDLookup) (commit
 	seed := g.SeedFor(p)
 	switch {
 	case seed <= p.Created:
-		return queend.NoOffset, true
+		return p.First - 1, true
 	case p.LastPush < seed:
 		return p.End - 1, true
 	}
