@@ -1,6 +1,13 @@
 // Package data handles the routes that carry messages: push, pop, ack, leases, transactions and reads by
 // offset. Push, pop, ack and transactions are the hot path, so they decode in place and append their responses
 // without reflection, except for a transaction's positions. FastPath runs push, pop and ack on an event loop.
+//
+// # Where to start
+//
+//   - How a binary push becomes items: decoder.decode in binarybody.go, and Allowance in api/internal/httpx/binary.go
+//     grants its memory.
+//   - How a follower passes pushes on in a bundle: Relay.Serve in relay.go, and on the leader FastPath.serveBundle in
+//     unbundle.go.
 package data
 
 import (

@@ -1,6 +1,3 @@
-// Package httpx is the layer between fasthttp and the handlers. It routes a request (route.go), checks its
-// origin, token and tenant (guard.go), decodes its body (decode.go), and writes what the handler returns
-// (handler.go). It alone maps errors to HTTP statuses (errors.go).
 package httpx
 
 import (

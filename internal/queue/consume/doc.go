@@ -78,4 +78,14 @@
 //	caller.go, parsetime.go            checking the name of a worker, and reading a start time
 //	spares.go                          reusing the memory that plans need for each partition
 //	batch.go, poll.go                  acks and pops for the event loop, which must never block
+//
+// # Terms
+//
+//   - receive: a pop whose messages are counted, timed and completed one by one, each with a receipt.
+//
+// # Design
+//
+//   - A filter is evaluated at the claim, not at the push. Producers pay nothing for it, and no message is stored
+//     twice. What does not match is marked as done in the cursor, so retries and dead letters need not know of
+//     filters. The cost is that unexamined messages count as backlog.
 package consume

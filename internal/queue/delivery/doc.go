@@ -30,4 +30,9 @@
 //	workers.go, failures.go           what the diagnosis knows of workers and their failures
 //	moves.go, ackrate.go              how cursors have moved, and how fast acks come
 //	recent.go                         the bounded map that keeps those from growing
+//
+// # Design
+//
+//   - Token buckets are not logged. Logging them would add a write to every claim. After a start or a change of
+//     leader they fill from empty, which can delay messages but never exceeds a rate.
 package delivery
