@@ -65,6 +65,18 @@ func TestP11_ASpreadQueueThatNeedsAnOrderKeepsIt(t *testing.T) {
 	}
 }
 
+func TestP11_AJobOfASpreadQueueThatStaysOrderedCompletesNoOther(t *testing.T) {
+	r := newRig(t)
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation = "latest", true })
+	r.storeSpread(10, jobsFor("", "old")...)
+	r.reopen()
+	r.pushJobs(jobsFor("", "a", "b")...)
+	held := r.popFrom("", state.DefaultPartition).want("a b")
+	held.ack("b=completed")
+	held.ack("a=failed")
+	r.popFrom("", state.DefaultPartition).want("a")
+}
+
 func TestP11_TheOptionOfASpreadQueueNamesItsReplacement(t *testing.T) {
 	r := newRig(t)
 	r.settings("q", "spreadPartitions=0") // as in the options that 0.4.0 has shown

@@ -232,14 +232,17 @@ func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
 
 func TestAnImportMakesASpreadQueueParallelUnlessItNeedsAnOrder(t *testing.T) {
 	t.Parallel()
-	for queue, isParallel := range map[string]bool{"q": true, "q.fifo": false} {
+	const conflating = `{"kind":"group","queue":"q","group":"latest","mode":"all","conflation":true}` + "\n"
+	for _, c := range []struct{ queue, groups, want string }{
+		{"q", "", `"delivery":"parallel"`},
+		{"q", conflating, `"ackMode":"individual"`},
+		{"q.fifo", "", `"ackMode":"individual"`},
+	} {
 		to := newTestBroker(t)
-		_, stderr := to.run(exit.Failure, fmt.Sprintf(
-			`{"kind":"queue","queue":%[1]q,"options":{"spreadPartitions":10},"first":true}`+"\n"+
-				`{"kind":"message","queue":%[1]q,"partition":"~3","payload":"stored"}`, queue), "import")
-		to.contains(stderr, "it is cut off")
+		to.importLines(fmt.Sprintf(`{"kind":"queue","queue":%[1]q,"options":{"spreadPartitions":10}}`+"\n"+
+			`{"kind":"message","queue":%[1]q,"partition":"~3","payload":"stored"}`+"\n%s", c.queue, c.groups))
 		export := to.do("export")
-		to.contains(export, `"partition":"~3"`)
-		assert.Equal(t, strings.Contains(export, `"delivery":"parallel"`), isParallel, export)
+		to.contains(export, `"partition":"~3"`, c.want)
+		assert.Equal(t, strings.Contains(export, "parallel"), strings.Contains(c.want, "parallel"), export)
 	}
 }

@@ -257,7 +257,7 @@ func (m *importer) line(text []byte) error {
 		return m.apply(v, len(text))
 	}
 	if m.purged && v.Kind == "queue" {
-		_, err = m.groupsOf(&v) // an older export must be read ahead
+		_, err = m.groupsOf(&v, false) // an older export must be read ahead
 	}
 	if m.purged && v.Kind != "message" && v.Kind != "" {
 		return err

@@ -33,7 +33,7 @@ type readAhead struct {
 func (m *importer) readAhead() (err error) {
 	a := &readAhead{groups: map[string][]client.ImportedGroup{}, cursors: map[partitionName][]groupRange{}}
 	if a.file, err = os.CreateTemp("", "queend-import-"); err != nil {
-		return fmt.Errorf("an export of an older version needs a temporary file, because the queue is in use: %w", err)
+		return fmt.Errorf("an export of an older version needs a temporary file: %w", err)
 	}
 	_ = os.Remove(a.file.Name()) //nolint:errcheck // so that a kill leaves no payloads; close repeats it for Windows
 	m.ahead = a

@@ -17,8 +17,9 @@ type cursor struct {
 	Next      int64  `json:"next"`
 }
 
-// groupsOf returns the groups that must exist before the messages of a queue are stored.
-func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
+// groupsOf returns the groups that must exist before the messages of a queue are stored. The options of a spread queue
+// depend on them.
+func (m *importer) groupsOf(v *exportLine, isSpread bool) ([]client.ImportedGroup, error) {
 	used, err := m.usedQueue(v.Queue)
 	switch {
 	case err != nil, v.Merge, v.Last:
@@ -27,7 +28,8 @@ func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
 		return nil, nil
 	case v.Groups != nil:
 		return v.Groups, nil
-	case used != nil && m.ahead == nil:
+	case m.ahead != nil:
+	case used != nil, isSpread:
 		err = m.readAhead()
 	}
 	if m.ahead == nil {

@@ -29,12 +29,13 @@ func (m *importer) queue(v *exportLine) error {
 	if options == nil {
 		options = map[string]json.RawMessage{}
 	}
-	groups, err := m.groupsOf(v)
+	isSpread := options["spreadPartitions"] != nil && string(options["spreadPartitions"]) != "0"
+	groups, err := m.groupsOf(v, isSpread)
 	if err != nil {
 		return err
 	}
-	if _, has := options["spreadPartitions"]; has {
-		migrateSpread(v.Queue, options, groups)
+	if isSpread {
+		migrateSpread(v.Queue, options, slices.Concat(groups, v.Groups))
 		if v.Options, err = json.Marshal(options); err != nil {
 			return err
 		}
@@ -92,7 +93,9 @@ func (m *importer) queue(v *exportLine) error {
 // migrateSpread changes the options of an exported spread queue as a start changes those of a stored one (P11).
 func migrateSpread(queue string, options map[string]json.RawMessage, groups []client.ImportedGroup) {
 	conflates := slices.ContainsFunc(groups, func(g client.ImportedGroup) bool { return g.Conflation })
-	if string(options["spreadPartitions"]) != "0" && !conflates && !strings.HasSuffix(queue, header.FIFOSuffix) {
+	if conflates || strings.HasSuffix(queue, header.FIFOSuffix) {
+		options["ackMode"] = json.RawMessage(`"individual"`)
+	} else {
 		options["delivery"] = json.RawMessage(`"parallel"`)
 	}
 	delete(options, "spreadPartitions")

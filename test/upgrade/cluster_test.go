@@ -161,6 +161,23 @@ func TestCL13_SnapshotsPassBetweenTheVersions(t *testing.T) {
 	c.finish()
 }
 
+func TestP11_EitherVersionFindsTheDuplicatesOfASpreadQueueThatStaysOrdered(t *testing.T) {
+	c := startCluster(t, release4)
+	first, second := c.Members[0], c.Members[1]
+	c.transfer(first)
+	c.c.configure("spread.fifo", object{"spreadPartitions": 1000})
+	c.restart(second, current)
+
+	var ids []string
+	for i, leader := range []*harness.Broker{first, second, first, second} {
+		c.transfer(leader)
+		ids = append(ids, strconv.Itoa(i))
+		for j, pushed := range c.c.push("spread.fifo", ids...) {
+			assert.Equal(t, pushed.Status == "duplicate", j < i, "id %d under leader %d", j, i)
+		}
+	}
+}
+
 func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
 	c := startCluster(t, release4)
 	first, second := c.Members[0], c.Members[1]

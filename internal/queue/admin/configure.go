@@ -128,6 +128,9 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
 	ev.set.Options.KeepSpread(&before.Options)
+	if before.Options.Spreads() && !c.sends("delivery") { // see withoutSpreading
+		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions
+	}
 	sendsAckMode := slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == "ackMode" })
 	if ev.set.Options.Parallel && !before.Options.Parallel && !sendsAckMode { // running leases keep their acks (P11)
 		ev.set.Options.AckIndividually = before.Options.AckIndividually

@@ -79,19 +79,37 @@ func (svc *Service) convertCursors(ctx context.Context, q *state.Queue) error {
 // MigrateSpreadQueues makes the spread queues of earlier versions parallel, or ordered if they cannot be that (P11).
 // Their pops convert the cursors.
 func (svc *Service) MigrateSpreadQueues() {
+	var migrated []*state.QueueSet
 	svc.engine.Locked(func() {
 		for _, id := range slices.Sorted(maps.Keys(svc.state.Queues)) { // a simulation needs a fixed order
 			q := svc.state.Queues[id]
 			if !q.Options.Spreads() {
 				continue
 			}
-			set := q.Event()
-			set.Options.Parallel = true
-			set.Options.Parallel = checkDelivery(q, set) == nil
-			set.Options.KeepSpread(&q.Options)
-			rec := svc.engine.Begin()
-			rec.Add(set)
-			svc.engine.Commit(rec)
+			if set := svc.withoutSpreading(q); set.Options != q.Options {
+				rec := svc.engine.Begin()
+				rec.Add(set)
+				svc.engine.Commit(rec)
+				migrated = append(migrated, set)
+			}
 		}
 	})
+	for _, set := range migrated {
+		svc.engine.Config.Log.Warn("a spread queue was migrated; the limits of a flow key now apply to a whole pool",
+			"queue", set.Name, "parallel", set.Options.Parallel)
+	}
+}
+
+func (svc *Service) withoutSpreading(q *state.Queue) *state.QueueSet {
+	set := q.Event()
+	set.Options.Parallel = true
+	if checkDelivery(q, set) == nil {
+		return set
+	}
+	// Its jobs share a partition from now on, and the ack of one must not complete another.
+	set.Options.Parallel, set.Options.AckIndividually = false, true
+	if svc.engine.IsUpgraded() { // an older member finds the duplicates only while it spreads
+		set.Options.KeepSpread(&q.Options)
+	}
+	return set
 }
