@@ -21,7 +21,9 @@ func TestEphemeralQueuesFromDeclarationToDeletion(t *testing.T) {
 	r.equal(len(messages), 2)
 	outcomes, err := c.AckEphemeral(ctx, q, "g", EphemeralAck{ID: messages[0].ID}, EphemeralAck{messages[1].ID, "failed"})
 	r.ok(err)
-	r.equal(outcomes, []EphemeralOutcome{{messages[0].ID, "acked"}, {messages[1].ID, "redelivered"}})
+	r.equal(outcomes, []EphemeralOutcome{
+		{ID: messages[0].ID, Outcome: "acked"}, {ID: messages[1].ID, Outcome: "redelivered"},
+	})
 	depth, err := c.EphemeralDepth(ctx, q, "g")
 	r.ok(err)
 	r.equal(depth.Groups[0].Pending, int64(1))
