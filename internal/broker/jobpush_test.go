@@ -96,6 +96,28 @@ func TestP6_DelayedAndSpooledJobsAreComparedInTheirPool(t *testing.T) {
 	r.pop(10).want("b c a")
 }
 
+func TestP10_AJobOfAFIFOQueueCompletesNoOther(t *testing.T) {
+	const queue = "jobs.fifo"
+	for _, isConfigured := range []bool{true, false} {
+		r := newRig(t)
+		if isConfigured {
+			_, err := r.b.Admin.Configure(t.Context(),
+				admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Preset: "jobs"})
+			r.must(err)
+		}
+		pop := func() *popped {
+			return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Jobs = queue, true })}
+		}
+		pop()
+		r.pushTo(queue, "", "a", "b")
+		held := pop().want("a b")
+		held.ack("b=completed")
+		held.ack("a=failed")
+		r.pass(state.Minute)
+		pop().want("a")
+	}
+}
+
 func TestP10_SentOptionsOverruleThePreset(t *testing.T) {
 	r := newRig(t)
 	c := admin.Configure{

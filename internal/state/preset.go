@@ -3,7 +3,8 @@ package state
 // PresetJobs names the options of a queue for background jobs (P10).
 const PresetJobs = "jobs"
 
-// JobSettings returns those options. A queue that may not be parallel gets only those for retries.
+// JobSettings returns those options. A queue that may not be parallel gets individual acks instead, so that
+// completing one job never completes another.
 func JobSettings(mayBeParallel bool) []Setting {
 	retries := []Setting{
 		{Name: "retryScope", Text: "message"}, // for the ordered partitions of the queue
@@ -14,7 +15,7 @@ func JobSettings(mayBeParallel bool) []Setting {
 		{Name: "redeliveryJitterPercent", Int: 25},
 	}
 	if !mayBeParallel {
-		return retries
+		return append(retries, Setting{Name: "ackMode", Text: "individual"})
 	}
 	return append(retries, ParallelDelivery)
 }
