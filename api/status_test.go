@@ -71,7 +71,7 @@ func TestQueuesHaveAStatus(t *testing.T) {
 	is(t, d, "partitions", "[]")
 	keys(t, at(t, d, "queue"), "id name namespace task priority createdAt config")
 	keys(t, at(t, d, "queue", "config"), "leaseTime retryLimit retryDelay ttl maxQueueSize deadLetterQueue")
-	keys(t, at(t, d, "totals"), "messages "+countKeys)
+	keys(t, at(t, d, "totals"), "messages total pending processing completed failed deadLetter")
 	p := at(t, h.ask(200, "GET", "/api/v1/status/queues/bills.new?includePartitions=1", ""), "partitions", 0)
 	keys(t, p, "id name createdAt messages stats cursor lastActivity oldestMessage newestMessage")
 	is(t, at(t, p, "cursor"), "totalConsumed", 2, "batchesConsumed", 0)

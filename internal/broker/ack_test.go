@@ -3,8 +3,6 @@ package broker
 import (
 	"testing"
 
-	"queend"
-	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
 
@@ -12,9 +10,6 @@ func TestR20_OnlyTheLiveLeaseAcks(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	first := r.pop(10).want("a b")
-	for _, lease := range []string{queend.ID{1}.String(), queend.ID{}.String(), "x", first.LeaseID.String() + "0"} {
-		r.said(r.ackItems("", ackCallOf(t, r.part("p").UUID, lease, "a=completed b=failed")), errBadLease)
-	}
 	r.pass(61 * state.Second)
 	r.said(first.ack("a=completed"), errBadLease)
 	second := r.pop(10).want("a b").attempt(2)
@@ -50,19 +45,6 @@ func TestR21_AnIDIsTheLowestMatchAboveTheCursorInTheBatch(t *testing.T) {
 	}
 }
 
-func TestGroupsOfOneCallSettleApart(t *testing.T) {
-	r := newRig(t)
-	r.pushTo("q", "p", "a")
-	r.pushTo("q", "p2", "b")
-	p := r.pop(10)
-	lease := p.LeaseID.String()
-	items := ackCallOf(t, r.part("p").UUID, lease, "a=completed")
-	items = append(items, ackCallOf(t, r.part("p2").UUID, "wrong", "b=failed")...)
-	items = append(items, ackCallOf(t, r.part("p2").UUID, lease, "b=dlq")...)
-	items = append(items, consume.AckItem{Partition: "nonsense", DelayMS: -1, Signal: consume.Completed}, consume.AckItem{Partition: queend.ID{9}.String(), DelayMS: -1, Signal: consume.Completed})
-	r.said(r.ackItems("", items), "ok "+errBadLease+" dlq malformed partitionId unknown partitionId")
-}
-
 func TestAnItemThatWasRefusedBeforeCountsForNothing(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
@@ -73,29 +55,6 @@ func TestAnItemThatWasRefusedBeforeCountsForNothing(t *testing.T) {
 	if now := r.b.Engine.State.Totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
 		t.Errorf("%+v after %+v", now, before)
 	}
-}
-
-func TestForeignPartitionsAreAnsweredLikeMissingOnes(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	r.pop(1)
-	for _, part := range []queend.ID{r.part("p").UUID, {9}} {
-		out, err := r.b.Consumer.Ack(t.Context(), queend.ID{5}, "", ackCallOf(t, part, "", "a=completed"))
-		r.must(err)
-		r.said(out, "partition not owned by tenant")
-	}
-}
-
-func TestR33_AGroupThatNeverPoppedIsNoConsumer(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	r.said(r.leaseless("g", "a=completed"), errNoConsumer)
-	r.pushTo("q", "other", "b")
-	r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "other" })
-	// It registered for every partition of the time, so it stands on p (R40).
-	r.said(r.leaseless("g", "a=completed"), "ok")
-	r.pushTo("q", "later", "c")
-	r.said(r.ackItems("g", ackCallOf(t, r.part("later").UUID, "", "c=completed")), errNoConsumer)
 }
 
 func TestR34_RepeatOfASettlingAckAnswersAlike(t *testing.T) {
@@ -135,17 +94,6 @@ func TestR85_AnIDUnderTheOwnLeaseResolvesHoweverOld(t *testing.T) {
 	r.said(p.ack("c=completed"), "ok")
 }
 
-func TestS20_LeaselessAcksWithoutALiveLease(t *testing.T) {
-	r := newRig(t)
-	r.push("m0", "m1", "m2", "m3", "m4", "m5")
-	r.pop(2).want("m0 m1").ack("m0=retry")
-	r.said(r.leaseless("", "m4=failed m4=retry m4=dlq"), "ghost")
-	r.said(r.leaseless("", "m1=failed"), "ok")
-	r.said(r.leaseless("", "m4=completed"), "ok")
-	r.said(r.leaseless("", "m3=failed m3=completed"), "passed noop")
-	r.pop(10).want("m5").attempt(1)
-}
-
 func TestA2_ADelayedPartitionIsNotOfferedBeforeItsTime(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
@@ -183,50 +131,6 @@ func TestA3_TheHeadIsFiledBeforeTheClaim(t *testing.T) {
 		}
 		r.said(p.ack("b=completed"), "ok")
 		r.said(r.pop(10).want("c").ack("c=completed"), "ok")
-	}
-}
-
-func TestA3_WithoutADeadLetterQueueTheHeadIsDropped(t *testing.T) {
-	r := newRig(t)
-	r.options(func(o *state.Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
-	r.push("a", "b")
-	r.pop(1).want("a")
-	r.pass(61 * state.Second)
-	r.pop(10).want("b")
-	if got := r.deadLetters(); got != "" {
-		t.Errorf("dead letters %q", got)
-	}
-}
-
-func TestA7_RequireLeaseRefusesLeaselessAcks(t *testing.T) {
-	r := newRig(t)
-	r.options(func(o *state.Options) { o.RequireLease = true })
-	r.push("a")
-	p := r.pop(1)
-	r.said(r.leaseless("", "a=completed"), errLeaseRequired)
-	r.said(p.ack("a=completed"), "ok")
-}
-
-func TestR72_AckOfAConflatingGroup(t *testing.T) {
-	r := newRig(t)
-	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
-	r.push("x", "y")
-	r.push("x")
-	conflating := func(q *consume.PopRequest) { q.Group, q.Conflation = "g", true }
-	p := &popped{r, r.popReq(conflating)}
-	p.want("x")
-	r.push("z")
-	r.said(p.ack("y=completed y=failed"), "ghost") // skipped, not delivered
-	out := p.ack("x=completed")
-	if !out[0].LeaseReleased || out[0].Conflated != 2 {
-		t.Fatalf("%+v", out)
-	}
-	if again := p.ack("x=completed"); again[0] != out[0] {
-		t.Fatalf("repeat %+v", again)
-	}
-	q := &popped{r, r.popReq(conflating)}
-	if out := q.want("z").ack("z=completed"); out[0].Conflated != 0 {
-		t.Fatalf("%+v", out)
 	}
 }
 

@@ -2,13 +2,10 @@ package broker
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 
 	"queend"
-	"queend/internal/disk/encryption"
 	"queend/internal/engine"
-	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -86,58 +83,20 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 	}
 }
 
-func TestDeadLettersAreListedByTheirFilters(t *testing.T) {
+func TestDeadLettersAreListedByTheTimeOfTheirFailure(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	r.pass(state.Second)
-	from := r.now
+	at := r.now
 	r.deadLetter("b", "c")
-	r.pass(state.Second)
-	r.pushTo("q", "p2", "d")
-	r.said((&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group = "g" })}).ackAll("d=dlq"), "ghost dlq")
-	for _, c := range []struct {
-		change func(*deadletter.DeadLetterQuery)
-		want   string
-		total  int
-	}{
-		{func(q *deadletter.DeadLetterQuery) {}, "d c b a", 4},
-		{func(q *deadletter.DeadLetterQuery) { q.Queue = nil }, "d c b a", 4},
-		{func(q *deadletter.DeadLetterQuery) { other := "other"; q.Queue = &other }, "", 0},
-		{func(q *deadletter.DeadLetterQuery) { q.Tenant = queend.ID{8} }, "", 0},
-		{func(q *deadletter.DeadLetterQuery) { q.Group = "g" }, "d", 1},
-		{func(q *deadletter.DeadLetterQuery) { q.Partition = "p" }, "c b a", 3},
-		{func(q *deadletter.DeadLetterQuery) { q.Partition = "nope" }, "", 0},
-		{func(q *deadletter.DeadLetterQuery) { q.From = from }, "d c b", 3},
-		{func(q *deadletter.DeadLetterQuery) { q.To = from }, "a", 1},
-		{func(q *deadletter.DeadLetterQuery) { q.Limit = 2 }, "d c", 4},
-		{func(q *deadletter.DeadLetterQuery) { q.Limit, q.Offset = 2, 3 }, "a", 4},
-		{func(q *deadletter.DeadLetterQuery) { q.Offset = 9 }, "", 4},
-		{func(q *deadletter.DeadLetterQuery) { q.Limit = 0 }, "", 4},
-		{func(q *deadletter.DeadLetterQuery) { q.ErrorContains = "bad-" }, "c b a", 3},
-	} {
-		page := r.page(c.change)
-		var ids []string
-		for _, l := range page.Letters {
-			ids = append(ids, string(l.TxnID))
-		}
-		if got := strings.Join(ids, " "); got != c.want || page.Total != c.total {
-			t.Errorf("%q of %d, want %q of %d", got, page.Total, c.want, c.total)
-		}
+	since := r.page(func(q *deadletter.DeadLetterQuery) { q.From = at })
+	if since.Total != 2 || string(since.Letters[0].TxnID) != "c" || string(since.Letters[1].TxnID) != "b" {
+		t.Errorf("from then on: %+v", since)
 	}
-}
-
-// ackAll settles the same items on every partition of the pop.
-func (p *popped) ackAll(call string) []consume.AckResult {
-	p.r.Helper()
-	var items []consume.AckItem
-	seen := map[queend.ID]bool{}
-	for i := range p.Messages {
-		if id := p.Messages[i].PartitionUUID; !seen[id] {
-			seen[id] = true
-			items = append(items, ackCallOf(p.r.T, id, p.LeaseID.String(), call)...)
-		}
+	before := r.page(func(q *deadletter.DeadLetterQuery) { q.To = at })
+	if before.Total != 1 || string(before.Letters[0].TxnID) != "a" {
+		t.Errorf("until then: %+v", before)
 	}
-	return p.r.ackItems(p.Group, items)
 }
 
 func TestAPageOfDeadLettersStopsAtItsBytesAfterOne(t *testing.T) {
@@ -151,68 +110,6 @@ func TestAPageOfDeadLettersStopsAtItsBytesAfterOne(t *testing.T) {
 	}
 	if page := r.page(func(q *deadletter.DeadLetterQuery) { q.Offset = 1 }); len(page.Letters) != 2 {
 		t.Errorf("%d dead letters", len(page.Letters))
-	}
-}
-
-func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
-	for _, flushed := range []bool{false, true} {
-		r := newRig(t)
-		r.deadLetter("a")
-		if flushed {
-			r.flushed()
-		}
-		l := r.page().Letters[0]
-		out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
-		r.must(err)
-		if out.Duplicate || out.Push.Status != produce.PushQueued || string(out.Push.TxnID) != "dlq:"+l.ID.String() || out.Push.Queue != "q" ||
-			out.Partition != "p" || out.Push.Offset != 1 || out.LetterID != l.ID || string(out.OriginalTxn) != "a" || out.Group != state.QueueMode {
-			t.Fatalf("%+v", out)
-		}
-		r.reopen()
-		if got := r.deadLetters(); got != "" {
-			t.Fatalf("dead letters %q", got)
-		}
-		// A replayed message starts at attempt 1 with a fresh retry budget (F33).
-		p := r.pop(1).want("dlq:" + l.ID.String()).attempt(1)
-		if string(p.Messages[0].Payload) != `"a"` {
-			t.Fatalf("payload %s", p.Messages[0].Payload)
-		}
-		_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
-		r.wantCode(err, engine.CodeNotFound)
-	}
-}
-
-func TestReplayOfAKnownIDIsADuplicateAndKeepsTheDeadLetter(t *testing.T) {
-	r := newRig(t)
-	r.deadLetter("a")
-	l := r.page().Letters[0]
-	r.push("dlq:" + l.ID.String())
-	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
-	r.must(err)
-	if !out.Duplicate || !out.Push.ID.IsZero() {
-		t.Fatalf("%+v", out)
-	}
-	if r.page().Total != 1 {
-		t.Error("the dead letter is gone")
-	}
-}
-
-func TestReplayElsewhereMakesTheDestination(t *testing.T) {
-	r := newRig(t)
-	r.deadLetter("a")
-	queue, part := "new.queue", "there"
-	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{Queue: &queue, Partition: &part}, nil)
-	r.must(err)
-	if out.Push.Queue != queue || out.Partition != part || out.Push.Offset != 0 {
-		t.Fatalf("%+v", out)
-	}
-	long := strings.Repeat("x", 500)
-	r.deadLetter("b")
-	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID,
-		deadletter.ReplayTarget{Queue: &long}, nil)
-	r.wantCode(err, engine.CodeNameTooLong)
-	if r.page().Total != 1 {
-		t.Error("a refused replay removed the dead letter")
 	}
 }
 
@@ -240,31 +137,6 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 		_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), c.tenant, c.part, []byte(c.txn),
 			deadletter.ReplayTarget{}, nil)
 		r.wantCode(err, engine.CodeNotFound)
-	}
-}
-
-func TestR120_MaintenanceRefusesReplays(t *testing.T) {
-	r := newRig(t)
-	r.deadLetter("a")
-	id := r.page().Letters[0].ID
-	r.b.Engine.Locked(func() {
-		b := r.b.Engine.Begin()
-		b.Add(&state.FlagsSet{Maintenance: true})
-		r.b.Engine.Commit(b)
-	})
-	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
-	r.wantCode(err, engine.CodeMaintenance)
-	_, err = r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"),
-		deadletter.ReplayTarget{}, nil)
-	r.wantCode(err, engine.CodeMaintenance)
-	queue := "q"
-	_, err = r.b.DeadLetters.ReplayMatches(t.Context(),
-		deadletter.BulkReplay{
-			Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue}, DryRun: false, Producer: nil,
-		})
-	r.wantCode(err, engine.CodeMaintenance)
-	if r.page().Total != 1 {
-		t.Error("the dead letter is gone")
 	}
 }
 
@@ -338,39 +210,4 @@ func TestDeadLettersAreDeletedByIDAddressAndFilter(t *testing.T) {
 
 func withKey(key byte) func(*engine.Config) {
 	return func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{key}, 32) }
-}
-
-func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
-	r := newRig(t, withKey(1))
-	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
-	r.deadLetter("a", "b")
-	raw := r.part("p").Tail.Message(0).Payload
-	if !encryption.IsEnvelope(raw) || bytes.Contains(raw, []byte(`"a"`)) {
-		t.Fatalf("stored as %s", raw)
-	}
-	l := r.page().Letters[1]
-	if string(l.Payload) != `"a"` || !l.Encrypted {
-		t.Fatalf("%+v", l)
-	}
-	// The destination's flag counts.
-	plain := "plain"
-	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{Queue: &plain},
-		nil)
-	r.must(err)
-	if got := r.b.Engine.State.Partition(r.b.Engine.State.Queue(state.DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
-		t.Fatalf("stored as %s", got)
-	}
-	// Without the key it is shown as stored, and stays a dead letter.
-	r.close()
-	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
-	r.open()
-	l = r.page().Letters[0]
-	if !encryption.IsEnvelope(l.Payload) || l.Encrypted {
-		t.Fatalf("%+v", l)
-	}
-	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
-	r.wantCode(err, engine.CodeUndecryptable)
-	if got := r.page().Letters[0]; got.ID != l.ID {
-		t.Fatalf("the newest dead letter is %+v", got)
-	}
 }

@@ -57,22 +57,6 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 	r.pop(3).want("a b c")
 }
 
-func TestAWaitingFetchIsAnsweredByAPushToItsPartition(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	done := make(chan []inspect.Fetched)
-	go func() {
-		done <- r.fetch(30000, inspect.FetchEntry{Queue: "q", Partition: "new"}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 1})
-	}()
-	r.fetching(1)
-	r.pushTo("q", "other", "x")
-	r.pushTo("q", "new", "b")
-	if out := <-done; idsOf(&out[0]) != "0:b " {
-		t.Errorf("fetched %+v", out)
-	}
-	r.fetching(0)
-}
-
 func TestAWaitingFetchEndsInTime(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
@@ -114,44 +98,6 @@ func TestOffsetsAreFoundByTime(t *testing.T) {
 	}
 	if got := find("o", 0); got.Found || got.Error != "" {
 		t.Errorf("unwritten: %+v", got)
-	}
-}
-
-func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
-	r := newRig(t)
-	for i := range 5 {
-		r.pushTo("q", fmt.Sprint("p", i), "a")
-		r.later(state.Second)
-	}
-	changed := func(since *int64, after string, limit int) (int64, inspect.Changed) {
-		safe, out, err := r.b.Query.PartitionsChanged(background, state.DefaultTenant,
-			[]inspect.ChangedEntry{{Queue: "q", Since: since, After: after, Limit: limit}})
-		r.must(err)
-		return safe, out[0]
-	}
-	safe, all := changed(nil, "", 2)
-	names := ""
-	for pages := 1; ; pages++ {
-		for _, p := range all.Partitions {
-			names += p.Name + " "
-		}
-		if all.Next == "" {
-			break
-		}
-		_, all = changed(nil, all.Next, 2)
-	}
-	if names != "p0 p1 p2 p3 p4 " {
-		t.Errorf("pages list %q", names)
-	}
-	if _, none := changed(&safe, "", 0); len(none.Partitions) != 0 {
-		t.Errorf("since the safe time: %+v", none)
-	}
-	r.pushTo("q", "p3", "b")
-	if _, one := changed(&safe, "", 0); len(one.Partitions) != 1 || one.Partitions[0].Name != "p3" || one.Partitions[0].Last != 1 {
-		t.Errorf("since the safe time: %+v", one)
-	}
-	if _, bad := changed(nil, "?", 0); bad.Error != inspect.FetchBadCursor {
-		t.Errorf("bad cursor: %+v", bad)
 	}
 }
 

@@ -16,32 +16,6 @@ func (r *rig) deleteGroup(group string, queue *string, metadata bool) int {
 	return n
 }
 
-func TestR45_ADeletedGroupBeginsAfresh(t *testing.T) {
-	r := newRig(t)
-	queue := "q"
-	r.push("a", "b")
-	r.pushTo("q", "p2", "c")
-	p := r.popAs("g", 1)
-	if n := r.deleteGroup("g", &queue, true); n != 2 {
-		t.Fatalf("deleted %d cursors, want 2", n)
-	}
-	// F29: the old lease is refused and brings no group back.
-	r.said(p.ack("a=completed"), errNoConsumer)
-	if len(r.part("p").Queue.Groups) != 0 {
-		t.Error("a group is left")
-	}
-	for range 2 {
-		if n := r.deleteGroup("g", nil, true); n != 0 {
-			t.Fatalf("deleted %d cursors of nothing", n)
-		}
-	}
-	res := r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "g", "new" })
-	if len(res.Messages) != 0 {
-		t.Errorf("popped %d", len(res.Messages))
-	}
-	r.popAs("h", 100).want("a b c")
-}
-
 func TestR45_AKeptRegistrationSeedsTheNextPop(t *testing.T) {
 	r := newRig(t)
 	r.push("old")

@@ -3,60 +3,29 @@ package broker
 import (
 	"testing"
 
+	"gotest.tools/v3/assert"
+
 	"queend/internal/state"
-	"queend/test/shortcut"
 )
 
-func TestR16_ExtendRenewsLiveLeasesAndNeverShortens(t *testing.T) {
+func TestR16_AnExtensionSurvivesARestartAndEndsInTime(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "p1", "a")
 	r.pushTo("q", "p2", "b")
-	p := r.popReq()
-	lease := p.LeaseID.String()
-	n, at, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, lease, 300)
-	r.must(err)
-	if n != 2 || at < r.now+300*state.Second || at > r.now+301*state.Second {
-		t.Fatalf("renewed %d until %d", n, at-r.now)
+	lease := r.popReq().LeaseID.String()
+	extend := func(seconds int64, want int) (earliest int64) {
+		t.Helper()
+		renewal, err := r.b.Consumer.Extend(t.Context(), state.DefaultTenant, lease, seconds, nil)
+		r.must(err)
+		assert.Equal(t, len(renewal.Renewed), want)
+		return renewal.Earliest
 	}
-	n, again, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, lease, -5)
-	r.must(err)
-	if n != 2 || again != at {
-		t.Fatalf("renewed %d until %d, want 2 until %d", n, again, at)
-	}
+	assert.Equal(t, (extend(300, 2)-r.now)/state.Second, int64(300))
 	r.reopen()
 	r.pass(299 * state.Second)
-	if n, _, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, lease, 10); n != 2 || err != nil {
-		t.Fatalf("after a restart: %d, %v", n, err)
-	}
+	extend(10, 2)
 	r.pass(11 * state.Second)
-	for _, id := range []string{lease, "nonsense", "", "0199aa01-0000-7000-8000-000000000000"} {
-		if n, at, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, id, 60); n != 0 || at != 0 ||
-			err != nil {
-			t.Fatalf("%q: %d, %d, %v", id, n, at, err)
-		}
-	}
-}
-
-func TestA6_ReleaseFreesEveryPartitionWithoutCharge(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b")
-	r.said(r.pop(10).ack("a=failed"), "ok")
-	p := r.pop(10)
-	r.said(p.ack("a=completed"), "ok")
-	n, err := r.b.Consumer.Release(t.Context(), state.DefaultTenant, p.LeaseID.String())
-	r.must(err)
-	if n != 1 {
-		t.Fatalf("released %d", n)
-	}
-	q := r.pop(10).want("b").attempt(3)
-	r.said(p.ack("b=completed"), errBadLease)
-	r.said(q.ack("b=dlq"), "dlq")
-	if l := r.page().Letters[0]; l.RetryCount != 1 {
-		t.Fatalf("retryCount %d, want 1", l.RetryCount)
-	}
-	if n, err := r.b.Consumer.Release(t.Context(), state.DefaultTenant, p.LeaseID.String()); n != 0 || err != nil {
-		t.Fatalf("released again: %d, %v", n, err)
-	}
+	assert.Equal(t, extend(60, 0), int64(0))
 }
 
 func TestR11_GivenBackClaimsLeaveNothingBehind(t *testing.T) {

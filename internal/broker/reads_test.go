@@ -37,48 +37,6 @@ func (r *rig) owes(group string, pending, processing int64) {
 	}
 }
 
-func TestDepthIsMeasuredFromTheGroupsCursor(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b", "c")
-	r.owes("", 3, 0)
-	r.owes("nobody", 3, 0)
-	pop := r.popAs("g", 2)
-	r.owes("g", 3, 2)
-	r.owes("", 3, 2)
-	pop.ack("a=completed b=completed")
-	r.owes("g", 1, 0)
-	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "late", "new" })
-	r.owes("late", 0, 0)
-	r.push("d")
-	r.owes("late", 1, 0)
-	r.owes("g", 2, 0)
-}
-
-func TestF47APlainPopColoursNoNamedGroup(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b")
-	r.pop(1)
-	r.popAs("g", 2).ack("a=completed b=completed")
-	r.owes("g", 0, 0)
-	r.owes("", 2, 1) // the lowest cursor is the plain queue's
-}
-
-func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b", "c")
-	r.popAs("g", 1).ack("a=completed")
-	r.options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 10 })
-	r.later(11 * state.Second)
-	r.b.retention.Run()
-	r.owes("g", 0, 0)
-	groups, err := shortcut.ConsumerGroups(background, r.b.Query, state.DefaultTenant)
-	r.must(err)
-	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 ||
-		g.State != inspect.GroupStable {
-		t.Errorf("group %+v", g)
-	}
-}
-
 func TestProcessingCountsAMessageOnce(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c", "d")
@@ -87,17 +45,6 @@ func TestProcessingCountsAMessageOnce(t *testing.T) {
 	r.owes("", 4, 3)
 	r.later(61 * state.Second) // leases are over
 	r.owes("", 4, 0)
-}
-
-func TestAConflatingGroupOwesOneDeliveryPerPartition(t *testing.T) {
-	r := newRig(t)
-	r.pushTo("q", "p", "a", "b", "c")
-	r.pushTo("q", "o", "d")
-	r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation, q.Batch, q.Partitions = "g", true, 1, 1 })
-	d := r.depth("g")
-	if !d.Conflation || d.Pending != 4 || d.EffectivePending != 2 || d.EffectiveReady != 1 {
-		t.Errorf("depth %+v", d)
-	}
 }
 
 func TestListingsAddUp(t *testing.T) {

@@ -119,15 +119,6 @@ func TestRetentionEndsThoughTimeGoesOn(t *testing.T) {
 	}
 }
 
-func TestRetentionNeedsItsSwitch(t *testing.T) {
-	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionSeconds, o.CompletedRetentionSeconds = 1, 1 }), true)
-	l.group("g", true, 10)
-	l.cycle(state.Hour)
-	if l.start() != 0 {
-		t.Fatalf("start %d with retention off", l.start())
-	}
-}
-
 func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 	opts := options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 })
 	for _, flushed := range []bool{false, true} {

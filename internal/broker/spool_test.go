@@ -140,21 +140,6 @@ func TestTheContinuousBackupHasTheSpool(t *testing.T) {
 	restored.pop(10).want("a b c")
 }
 
-func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
-	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{7}, 32) })
-	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
-	r.maintenance(true)
-	r.spoolTo("q", "p", "secret-text")
-	if files := r.filesWith(`"secret-text"`); len(files) > 0 {
-		t.Errorf("%v hold the payload as plain text", files)
-	}
-	r.maintenance(false)
-	r.must(r.b.Producer.DrainSpool())
-	if m := r.pop(1).want("secret-text").Messages[0]; string(m.Payload) != `"secret-text"` || !m.Encrypted {
-		t.Errorf("popped %s, encrypted %v", m.Payload, m.Encrypted)
-	}
-}
-
 func TestTenantsInTheSpoolStayApart(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)

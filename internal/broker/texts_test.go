@@ -14,12 +14,10 @@ const (
 	errPassed        = "already committed: the cursor moved past this message before this ack"
 	errUnresolvable  = "unresolvable: transaction not in the ack window (hash purged or never pushed); if leased, the message redelivers"
 	errRejected      = "dlq rejected"
-	errLeaseRequired = "lease required"
 	errDelayStatus   = "delayMs applies to failed and retry"
 	errDelayRange    = "delayMs must be between 0 and 7776000000 (90 days)"
 	retriesExhausted = "Retries exhausted"
 	deliveryLimit    = "delivery limit reached"
-	txnUnknown       = "QTXN ack references unknown transactionId; transaction rolled back"
 	reasonTooLarge   = "too_large"
 )
 

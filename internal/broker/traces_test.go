@@ -87,17 +87,6 @@ func TestTracesAreFoundByAddressAndByName(t *testing.T) {
 	}
 }
 
-func TestATraceKnowsTheLeaseOfItsGroup(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	pop := r.pop(1)
-	pid := r.part("p").UUID.String()
-	r.trace(pid, "a", "1")
-	if got := r.tracesOf(pid, "a")[0]; got.Worker != pop.LeaseID.String() || got.Queue != "q" || got.Partition != "p" {
-		t.Errorf("trace %+v", got)
-	}
-}
-
 func TestTracesGoWithTheirRetention(t *testing.T) {
 	r := newRig(t)
 	r.trace("p", "a", "1", "x")

@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"strings"
 	"testing"
 
-	"queend"
-	"queend/internal/engine"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -60,57 +57,6 @@ func TestR110_ATransactionIsAllOrNothing(t *testing.T) {
 	}
 }
 
-func TestR111_APushedIDInItsWindowRollsBack(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	p := r.pop(1)
-	r.pushTo("out", "x", "1")
-	ops := append([]consume.TxnOp{txnPush("out", "x", "1"), txnPush("fresh", "x", "2")}, r.txnAcks(p.LeaseID.String(), "a=completed")...)
-	out := r.transact(ops)
-	if out.Reason != "duplicate" || !strings.HasPrefix(out.Error, "QDUP") {
-		t.Fatalf("%+v", out)
-	}
-	if r.b.Engine.State.Queue(state.DefaultTenant, "fresh") != nil || r.cursor(state.QueueMode) != -1 {
-		t.Error("a rolled back transaction did something")
-	}
-}
-
-func TestR112_ARefusedAckRollsBack(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b", "c")
-	p := r.pop(2)
-	lease := p.LeaseID.String()
-	r.said(p.ack("a=completed"), "ok")
-	for _, c := range []struct{ lease, call, want string }{
-		{lease, "b=completed ghost=completed", txnUnknown},
-		{lease, "c=completed", txnUnknown},
-		{queend.ID{4}.String(), "b=completed", "QTXN invalid or expired lease; transaction rolled back"},
-		{"nonsense", "b=completed", "QTXN invalid or expired lease; transaction rolled back"},
-		{lease, "a=failed b=completed", "QTXN " + errPassed + "; transaction rolled back"},
-		{lease, "b=completed~5", "QTXN " + errDelayStatus + "; transaction rolled back"},
-	} {
-		out := r.transact(append([]consume.TxnOp{txnPush("out", "x", "1")}, r.txnAcks(c.lease, c.call)...))
-		if out.Reason != "rejected_ack" || out.Error != c.want {
-			t.Errorf("%s: %q, %q", c.call, out.Reason, out.Error)
-		}
-	}
-	it := consume.AckItem{TxnID: []byte("a"), Partition: "nowhere", Signal: consume.Completed, DelayMS: -1}
-	if out := r.transact([]consume.TxnOp{{Ack: &it}}); out.Reason != "rejected_ack" {
-		t.Errorf("%+v", out)
-	}
-	if out := r.transact([]consume.TxnOp{{Ack: &it, Group: "nobody"}}); out.Reason != "rejected_ack" {
-		t.Errorf("%+v", out)
-	}
-	// completed at the cursor is a no-op that commits.
-	if out := r.transact(r.txnAcks(lease, "a=completed b=retry")); !out.Success {
-		t.Errorf("%+v", out)
-	}
-	if r.b.Engine.State.Queue(state.DefaultTenant, "out") != nil {
-		t.Error("a rolled back transaction pushed")
-	}
-	r.pop(10).want("b c").attempt(2)
-}
-
 func TestR112_AcksOfOneCursorSettleTogether(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
@@ -125,75 +71,5 @@ func TestR112_AcksOfOneCursorSettleTogether(t *testing.T) {
 	r.said(p.ack("a=dlq"), "dlq")
 	if l := r.page().Letters[0]; l.RetryCount != 1 {
 		t.Errorf("charged %d times", l.RetryCount)
-	}
-}
-
-func TestR113_AckWithoutALeaseIsFencedByTheRequiredOnes(t *testing.T) {
-	r := newRig(t)
-	r.push("a", "b", "c")
-	first := r.pop(1)
-	r.pass(61 * state.Second)
-	second := r.pop(3)
-	one, two := first.LeaseID.String(), second.LeaseID.String()
-	for _, c := range []struct {
-		own      string
-		required []string
-		commits  bool
-	}{
-		{"", []string{one}, false},
-		{"", []string{"nonsense"}, false},
-		{one, []string{two}, false}, // its own beats the required ones
-		{"", []string{one, two}, true},
-		{two, []string{one}, true},
-		{"", []string{}, true}, // counts as absent: unfenced
-	} {
-		if out := r.transact(r.txnAcks(c.own, "a=completed"), c.required...); out.Success != c.commits {
-			t.Errorf("own %q, required %v: %+v", c.own, c.required, out)
-		}
-	}
-	if out := r.transact(r.txnAcks("", "c=completed"), two); !out.Success {
-		t.Errorf("%+v", out)
-	}
-	// R34 is not for transactions.
-	if out := r.transact(r.txnAcks(two, "c=completed")); out.Success {
-		t.Errorf("%+v", out)
-	}
-}
-
-func TestR114_AcksAreGuardedBeforePushes(t *testing.T) {
-	r := newRig(t)
-	r.push("a")
-	r.pop(1)
-	ops := append([]consume.TxnOp{txnPush("q", "p", "a")}, r.txnAcks("wrong", "a=completed")...)
-	if out := r.transact(ops); out.Reason != "rejected_ack" {
-		t.Errorf("%+v", out)
-	}
-	// Acks see the state before the pushes.
-	ops = append([]consume.TxnOp{txnPush("q", "p", "new")}, r.txnAcks("", "new=completed")...)
-	if out := r.transact(ops); out.Error != txnUnknown {
-		t.Errorf("%+v", out)
-	}
-}
-
-func TestTransactionShapesAreRefused(t *testing.T) {
-	r := newRig(t)
-	if out := r.transact(nil); out.Reason != "bad_request" {
-		t.Errorf("%+v", out)
-	}
-	if out := r.transact([]consume.TxnOp{txnPush(strings.Repeat("x", 500), "p", "1")}); out.Reason != "name_too_long" {
-		t.Errorf("%+v", out)
-	}
-	r.push("a")
-	r.pop(1)
-	r.b.Engine.Locked(func() {
-		b := r.b.Engine.Begin()
-		b.Add(&state.FlagsSet{Maintenance: true})
-		r.b.Engine.Commit(b)
-	})
-	_, err := r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{txnPush("q", "p", "1")},
-		nil, consume.Riders{})
-	r.wantCode(err, engine.CodeMaintenance)
-	if out := r.transact(r.txnAcks("", "a=completed")); !out.Success {
-		t.Errorf("acks only: %+v", out)
 	}
 }

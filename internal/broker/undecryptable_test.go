@@ -7,6 +7,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/inspect"
 	"queend/internal/job"
@@ -155,8 +156,13 @@ func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {
 		return errorOnly(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID,
 			deadletter.ReplayTarget{}, nil))
 	}
-	r.restartWithKeys()
-	r.wantCode(replay(), engine.CodeUndecryptable)
+	for _, keys := range [][]byte{nil, {2}} {
+		r.restartWithKeys(keys...)
+		if l := r.page().Letters[0]; !encryption.IsEnvelope(l.Payload) || l.Encrypted {
+			t.Errorf("it is not shown as stored: %+v", l)
+		}
+		r.wantCode(replay(), engine.CodeUndecryptable)
+	}
 	r.restartWithKeys(1)
 	r.must(replay())
 	r.restartWithKeys()

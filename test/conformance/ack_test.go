@@ -120,6 +120,8 @@ func TestS4_AckOfAnUnknownPartitionIsAnItemError(t *testing.T) {
 			t.Error("an unknown partition needs an error text")
 		}
 	}
+	out[0].is("error", "malformed partitionId")
+	refused("unknown partitionId", e.ackItems("", ackItem("a", neverMinted, b.lease, "completed"))...)
 	accepted(out[4])
 	e.popNone(q)
 }
@@ -151,7 +153,7 @@ func TestS14_AckWithTheNullsOfTheSDK(t *testing.T) {
 func TestR20_WrongLeaseMovesNothing(t *testing.T) {
 	e := shared(t)
 	q, b := taken(e, "a", "b")
-	for _, lease := range []string{"0199aa01-0000-7000-8000-000000000001", "x", b.lease + "0"} {
+	for _, lease := range []string{"0199aa01-0000-7000-8000-000000000001", zeroID, "x", b.lease + "0"} {
 		out := e.ackAs("", b, lease, "a=completed", "b=failed")
 		refused(badLease, out...)
 		out[0].onlyKeys(ackKeys).is("leaseReleased", false, "dlq", false, "noop", false)
@@ -182,6 +184,10 @@ func TestR20_GroupsOfOneCallAreIndependent(t *testing.T) {
 	accepted(out[1])
 	out[1].is("leaseReleased", true)
 	e.depth(q, "").is("pending", 1)
+	// The same holds for two leases that are named for one partition.
+	out = e.ackItems("", ackItem("m0", b.pidOf("m0"), "wrong", "failed"), ackItem("m0", b.pidOf("m0"), b.lease, "dlq"))
+	refused(badLease, out[0])
+	out[1].is("success", true, "dlq", true)
 }
 
 func TestR21_UnknownIDChargesNothing(t *testing.T) {
@@ -459,4 +465,15 @@ func TestR33_AckOfAGroupThatNeverPopped(t *testing.T) {
 	}
 	e.leased(b.lease, true)
 	e.depth(q, "").is("pending", 1)
+}
+
+func TestR33_AGroupIsAConsumerOfThePartitionsThatExistedAtItsFirstPop(t *testing.T) {
+	e := shared(t, "R40")
+	q, b := taken(e, "a")
+	g := e.name("g")
+	e.push(q, "other", "b")
+	e.pin(q, "other", all(g))
+	accepted(e.ackAs(g, b, "", "a=completed")...)
+	e.push(q, "later", "c")
+	refused(noConsumer, e.ackAs(g, e.pin(q, "later"), "", "c=completed")...)
 }

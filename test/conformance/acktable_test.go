@@ -274,6 +274,9 @@ func TestS20_LeaselessCompletedIsUnboundedWithoutALease(t *testing.T) {
 	b := e.pop(q, "batch=2")
 	e.ack("", b, "m0=retry")
 	accepted(e.ackAs("", b, "", "m4=completed")...)
+	out := e.ackAs("", b, "", "m3=failed", "m3=completed")
+	refused(committed, out[0])
+	out[1].is("success", true, "noop", true)
 	e.depth(q, "").is("pending", 1)
 	e.pop(q).want("m5").attempt(1)
 }

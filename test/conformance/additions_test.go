@@ -270,6 +270,17 @@ func TestA6_LeaseIsGivenBack(t *testing.T) {
 	e.dlq(q)[0].is("retryCount", 0)
 }
 
+func TestA6_ALeaseThatIsGivenBackKeepsItsAcksAndFailures(t *testing.T) {
+	e := shared(t)
+	q, b := taken(e, "a", "b")
+	e.ack("", b, "a=failed")
+	b = e.pop(q)
+	accepted(e.ack("", b, "a=completed")...)
+	e.del("/api/v1/lease/"+b.lease).obj(http.StatusOK).is("released", 1)
+	e.ack("", e.pop(q).want("b").attempt(3), "b=dlq")
+	e.dlq(q)[0].is("retryCount", 1)
+}
+
 func TestA7_LeaseRequired(t *testing.T) {
 	e := shared(t)
 	q := e.queue()

@@ -96,7 +96,10 @@ func TestR72_TheIDMayRepeatLowerDown(t *testing.T) {
 	e.push(q, "p", "x")
 	b := e.pop(q, newest(g)).want("x")
 	b.msgs[0].is("offset", 2)
-	e.ack(g, b, "x=completed")[0].is("success", true, "conflated", 2, "leaseReleased", true)
+	refused(unresolvable, e.ack(g, b, "y=completed", "y=failed")...) // skipped, not delivered
+	for range 2 {                                                    // a repeat is answered alike (R34)
+		e.ack(g, b, "x=completed")[0].is("success", true, "conflated", 2, "leaseReleased", true, "noop", false)
+	}
 	e.depth(q, g).is("pending", 0)
 }
 

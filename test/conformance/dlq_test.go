@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -27,9 +28,9 @@ func TestS6_DeadLetterListShape(t *testing.T) {
 	b := e.pop(q)
 	e.ackItems("", ackItem("bill-31", b.pid(), b.lease, "dlq", `"error":"smtp 550"`))
 	n := e.get("/api/v1/dlq?queue=" + arg(q)).obj(http.StatusOK)
-	n.hasKeys("messages pagination total totalCount").is("total", 1, "totalCount", 1)
+	n.onlyKeys("messages pagination total totalCount").is("total", 1, "totalCount", 1)
 	n.at("pagination").is("limit", 100, "offset", 0)
-	row := n.at("messages", 0).hasKeys(rowKeys + " offset enqueuedAt attempts originalProducerSub")
+	row := n.at("messages", 0).onlyKeys(rowKeys + " offset enqueuedAt attempts originalProducerSub")
 	row.is("transactionId", "bill-31", "partitionId", b.pid(), "queue", q, "partition", "acct-9", "consumerGroup", "__QUEUE_MODE__",
 		"errorMessage", "smtp 550", "retryCount", 0, "producerSub", nil, "offset", 0, "attempts", 1, "originalProducerSub", nil)
 	row.matches(uuid7, "id")
@@ -68,6 +69,9 @@ func TestS6_DeadLettersNewestFirstAndPaged(t *testing.T) {
 	}
 	n := e.get("/api/v1/dlq?queue=" + arg(q) + "&limit=2&offset=4").obj(http.StatusOK)
 	n.is("total", 1, "totalCount", 5).at("pagination").is("limit", 2, "offset", 4)
+	for params, rows := range map[string]int{"offset=9": 0, "limit=0": 1, "limit=-1": 1} {
+		e.get("/api/v1/dlq?queue="+arg(q)+"&"+params).obj(http.StatusOK).is("total", rows, "totalCount", 5)
+	}
 }
 
 func TestS6_DeadLetterFilters(t *testing.T) {
@@ -80,7 +84,8 @@ func TestS6_DeadLetterFilters(t *testing.T) {
 	e.ack(g, e.pin(q, "p1", all(g)), "a=dlq")
 	count := func(want int, params ...string) {
 		t.Helper()
-		if got := len(e.dlq(q, params...)); got != want {
+		page := e.get("/api/v1/dlq"+query(append(params, "queue="+q))).obj(http.StatusOK).is("totalCount", want)
+		if got := len(page.list("messages")); got != want {
 			t.Errorf("%v: %d rows, want %d", params, got, want)
 		}
 	}
@@ -90,12 +95,20 @@ func TestS6_DeadLetterFilters(t *testing.T) {
 	count(2, "partition=p1")
 	count(1, "partition=p1", group(g))
 	count(0, "partition=p2", group(g))
+	count(0, "partition=none")
+	count(3, "errorContains=exhausted", "unknown=1", "from=", "limit=99999999999", "offset=-1")
+	count(0, "errorContains=other")
+	count(3, "from=2001-01-01T00:00:00+02:00", "to=2999-01-01T00:00:00%2B02:00")
 	count(0, "from=2999-01-01T00:00:00Z")
 	count(3, "from=2001-01-01T00:00:00Z", "to=2999-01-01T00:00:00Z")
 	count(0, "to=2001-01-01T00:00:00Z")
 	if len(e.dlq(e.queue())) != 0 {
 		t.Error("an unknown queue has dead letters")
 	}
+	for _, bad := range []string{"limit=x", "offset=x", "from=yesterday", "to=1"} {
+		e.get("/api/v1/dlq?" + bad).want(http.StatusBadRequest)
+	}
+	e.get("/api/v1/dlq?queue=&errorContains=exhausted&consumerGroup=" + g).obj(http.StatusOK).none("messages")
 	found := false
 	for _, n := range e.get("/api/v1/dlq?limit=1000").obj(http.StatusOK).list("messages") {
 		found = found || n.str("queue") == q
@@ -142,10 +155,13 @@ func TestS6_RetryTakesTheNewestOfTheAddress(t *testing.T) {
 func TestS20_RetryOfALiveAddress(t *testing.T) {
 	e := shared(t, "S6")
 	q, b := taken(e, "a")
-	for _, path := range []string{address(b.pid(), "a"), address(b.pid(), "ghost"), address("nowhere", "a")} {
+	const keys = "success partitionId transactionId error message"
+	for _, at := range [][2]string{{b.pid(), "a"}, {b.pid(), "ghost"}, {"nowhere", "a"}, {"", ""}} {
+		path := address(at[0], at[1])
 		n := e.post(path+"/retry", "{}").refuses(http.StatusNotFound, "Message not found")
 		n.is("success", false, "message", "No dead-letter row for this address. Only dead-lettered messages can be replayed")
-		n.hasKeys("partitionId transactionId")
+		n.onlyKeys(keys)
+		e.del(path).refuses(http.StatusNotFound, "Message not found").onlyKeys(keys)
 	}
 	e.depth(q, "").is("pending", 1)
 }
@@ -175,7 +191,8 @@ func TestS6_ReplayByID(t *testing.T) {
 	row := e.deadLetter(q, "p", "a")
 	id := row.str("id")
 	n := e.replay(id, "").obj(http.StatusOK)
-	n.hasKeys("success queue partition replayedAs dlqRowRemoved result")
+	n.onlyKeys("success queue partition replayedAs dlqRowRemoved result consumerGroup dlqId originalTransactionId")
+	n.is("dlqId", id, "originalTransactionId", "a", "consumerGroup", "__QUEUE_MODE__")
 	n.is("success", true, "queue", q, "partition", "p", "dlqRowRemoved", true, "result", "moved")
 	as := n.at("replayedAs").is("index", 0, "transaction_id", "dlq:"+id, "queueName", q, "status", "queued", "offset", 1)
 	e.pop(q).want("dlq:" + id).msgs[0].is("id", as.matches(uuid7, "message_id"))
@@ -186,7 +203,7 @@ func TestS6_ReplayByID(t *testing.T) {
 
 func TestS6_ReplayOfNothing(t *testing.T) {
 	e := shared(t, "S20")
-	for _, id := range []string{"0199aa01-0000-7000-8000-000000000000", "nonsense", "a/b"} {
+	for _, id := range []string{"0199aa01-0000-7000-8000-000000000000", "nonsense", "a/b", ""} {
 		n := e.replay(id, "{}").refuses(http.StatusNotFound, "Message not found")
 		n.onlyKeys("success result dlqId error message").is("success", false, "result", "gone", "dlqId", id, "message", "No dead-letter row with this id")
 	}
@@ -202,6 +219,7 @@ func TestS20_ReplayTakesOverrides(t *testing.T) {
 	for _, body := range []string{`{"queue":""}`, `{"queue":"   "}`, `{"partition":""}`, `{"partition":" \t"}`, `{"queue":5}`, `nope`} {
 		e.replay(row.str("id"), body).obj(http.StatusBadRequest).hasKeys("error")
 	}
+	e.replay(row.str("id"), `{"queue":"`+strings.Repeat("x", 500)+`"}`).json().is("code", "name_too_long")
 	if len(e.dlq(q)) != 1 {
 		t.Fatal("a refused replay removed the row")
 	}
@@ -264,8 +282,10 @@ func TestS6_PurgeByQueueAndGroup(t *testing.T) {
 	e.ack(g, e.pop(q, all(g)), "a=dlq")
 	e.del("/api/v1/dlq").refuses(http.StatusBadRequest, "queue is required")
 	e.del("/api/v1/dlq?consumerGroup="+g).refuses(http.StatusBadRequest, "queue is required")
-	e.del("/api/v1/dlq?queue="+arg(q)+"&consumerGroup="+g).obj(http.StatusOK).is("success", true, "deleted", 1)
-	e.del("/api/v1/dlq?queue="+arg(q)).obj(http.StatusOK).is("success", true, "deleted", 2)
+	e.del("/api/v1/dlq?queue="+arg(q)+"&consumerGroup="+g).obj(http.StatusOK).
+		onlyKeys("success deleted queue consumerGroup").
+		is("success", true, "deleted", 1, "queue", q, "consumerGroup", g)
+	e.del("/api/v1/dlq?queue="+arg(q)).obj(http.StatusOK).is("success", true, "deleted", 2, "consumerGroup", nil)
 	e.del("/api/v1/dlq?queue="+arg(q)).obj(http.StatusOK).is("success", true, "deleted", 0)
 }
 
@@ -283,12 +303,12 @@ func TestA4_BulkReplay(t *testing.T) {
 		return e.post("/api/v1/dlq/replay", `{"queue":`+quote(q)+more+`}`).obj(http.StatusOK).
 			onlyKeys("success matched replayed duplicates failed remaining").is("success", true, "failed", 0, "duplicates", 0)
 	}
-	bulk(`,"dryRun":true`).is("matched", 6, "replayed", 0)
+	bulk(`,"dryRun":true,"consumerGroup":null`).is("matched", 6, "replayed", 0, "remaining", 6)
 	if len(e.dlq(q)) != 6 {
 		t.Fatal("a dry run moved something")
 	}
 	bulk(`,"errorContains":"code 1"`).is("matched", 3, "replayed", 3, "remaining", 0)
-	bulk(`,"limit":2`).is("replayed", 2, "remaining", 1)
+	bulk(`,"limit":2`).is("matched", 3, "replayed", 2, "remaining", 1)
 	bulk(`,"partition":"nowhere"`).is("matched", 0, "replayed", 0)
 	bulk(`,"consumerGroup":"nowhere"`).is("matched", 0)
 	bulk(`,"from":"2999-01-01T00:00:00Z"`).is("matched", 0)
@@ -304,10 +324,14 @@ func TestA4_BulkReplay(t *testing.T) {
 	}
 }
 
-func TestA4_BulkReplayNeedsAQueue(t *testing.T) {
+func TestA4_BulkReplayRefusesBadBodies(t *testing.T) {
 	e := shared(t)
-	e.post("/api/v1/dlq/replay", `{}`).obj(http.StatusBadRequest).hasKeys("error")
-	e.post("/api/v1/dlq/replay", "").obj(http.StatusBadRequest).hasKeys("error")
+	for _, body := range []string{
+		"", "nope", "[]", "{}", `{"queue":null}`, `{"queue":7}`, `{"queue":"q","limit":-1}`,
+		`{"queue":"q","limit":"x"}`, `{"queue":"q","dryRun":1}`, `{"queue":"q","from":"soon"}`, `{"queue":"q"`,
+	} {
+		e.post("/api/v1/dlq/replay", body).obj(http.StatusBadRequest).hasKeys("error")
+	}
 }
 
 func TestA4_BulkReplayKeepsDuplicates(t *testing.T) {
@@ -341,11 +365,13 @@ func TestA4_DeleteByID(t *testing.T) {
 	e := shared(t)
 	q := e.queue()
 	id := e.deadLetter(q, "p", "a").str("id")
-	e.del("/api/v1/dlq/"+id).obj(http.StatusOK).is("success", true)
+	e.del("/api/v1/dlq/"+id).obj(http.StatusOK).is("success", true, "deleted", 1, "dlqId", id)
 	if len(e.dlq(q)) != 0 {
 		t.Error("the row is still there")
 	}
-	e.del("/api/v1/dlq/"+id).obj(http.StatusNotFound).is("success", false)
+	for _, id := range []string{id, "nonsense"} {
+		e.del("/api/v1/dlq/"+id).refuses(http.StatusNotFound, "Message not found").is("success", false)
+	}
 }
 
 func TestA5_RowsTellTheirHistory(t *testing.T) {
@@ -362,5 +388,19 @@ func TestA5_RowsTellTheirHistory(t *testing.T) {
 	row := e.dlq(q)[0].is("offset", 1, "attempts", 3)
 	if d := row.when("enqueuedAt").Sub(b.msgs[0].when("createdAt")); d > time.Millisecond || d < -time.Millisecond {
 		t.Errorf("enqueuedAt is %v off", d)
+	}
+}
+
+func TestS6_EveryReadShowsThePayloadByteForByte(t *testing.T) {
+	e := shared(t, "S11")
+	q := e.queue()
+	const payload = `{ "b" : 1e3,"a":"<&>\u00e9" , "b":2}`
+	e.pushItems(item(q, "p", "a", payload))
+	e.ack("", e.pop(q), "a=dlq")
+	shown := e.reads(q)
+	for _, n := range []node{shown[0].at("payload"), shown[1].at("data"), shown[2].at("data"), e.dlq(q)[0].at("data")} {
+		if n.text() != payload {
+			t.Errorf("%s shows %s", n.of, n.text())
+		}
 	}
 }

@@ -145,6 +145,9 @@ func TestS1_Tenancy(t *testing.T) {
 		t.Error("two tenants share a partition")
 	}
 	refused("partition not owned by tenant", two.ack("", b, "a=completed")...)
+	refused("partition not owned by tenant", two.ackItems("", ackItem("a", neverMinted, "", "completed"))...)
+	one.push(q+"-own", "p", "a")
+	two.seek("__QUEUE_MODE__", q+"-own", `{"toEnd":true}`).want(http.StatusNotFound)
 	two.leased(b.lease, false)
 	one.leased(b.lease, true)
 	one.ack("", b, "a=dlq")

@@ -14,9 +14,10 @@ func TestS7_ListOfGroups(t *testing.T) {
 	e.ack(g, e.pin(q, "p1", all(g)), "a=completed", "b=retry")
 	e.finish(g, e.pin(q, "p2", group(g)))
 	n := find(t, e.get("/api/v1/consumer-groups").arr(http.StatusOK), "name", g)
-	n.hasKeys("name topics queueName members partitionCursors partitionsWithLag totalLag maxTimeLag state storage subscriptionMode subscriptionTimestamp subscriptionCreatedAt conflation")
+	n.onlyKeys("name topics queueName members partitionCursors partitionsWithLag totalLag maxTimeLag state storage " +
+		"subscriptionMode subscriptionTimestamp subscriptionCreatedAt conflation consumers")
 	n.is("queueName", q, "members", 2, "partitionCursors", 2, "partitionsWithLag", 1, "totalLag", 2, "state", "Stable", "storage", "segments",
-		"subscriptionMode", "all", "conflation", false)
+		"subscriptionMode", "all", "subscriptionTimestamp", nil, "conflation", false, "consumers", 0)
 	if topics := n.list("topics"); len(topics) != 1 || topics[0].str() != q {
 		t.Errorf("topics %s", n.at("topics").text())
 	}
@@ -59,7 +60,7 @@ func TestS7_OneGroup(t *testing.T) {
 	e.pop(q2, all(g), "autoAck=true")
 	n := e.get("/api/v1/consumer-groups/" + g).obj(http.StatusOK).onlyKeys(q1 + " " + q2)
 	one := n.at(q1).hasKeys("conflation partitions").is("conflation", false).at("partitions", 0)
-	one.hasKeys("partition workerId lastConsumedAt totalConsumed offsetLag timeLagSeconds leaseActive")
+	one.onlyKeys("partition workerId lastConsumedAt totalConsumed offsetLag timeLagSeconds leaseActive")
 	one.is("partition", "p", "workerId", b.lease, "lastConsumedAt", nil, "totalConsumed", 1, "offsetLag", 2, "leaseActive", true)
 	n.at(q2, "partitions", 0).is("workerId", nil, "totalConsumed", 1, "offsetLag", 0, "leaseActive", false)
 }
@@ -92,6 +93,7 @@ func TestS7_Lagging(t *testing.T) {
 			t.Error("listed before the default of an hour")
 		}
 	}
+	e.get("/api/v1/consumer-groups/lagging?minLagSeconds=x").want(http.StatusBadRequest)
 }
 
 func TestS7_Subscription(t *testing.T) {
@@ -103,10 +105,9 @@ func TestS7_Subscription(t *testing.T) {
 	e.popNone(q2, group(g))
 	path := "/api/v1/consumer-groups/" + g + "/subscription"
 	n := e.post(path, `{"subscriptionTimestamp":"2999-01-01T00:00:00Z"}`).obj(http.StatusOK)
-	n.hasKeys("success consumerGroup newTimestamp rowsUpdated").is("success", true, "consumerGroup", g, "rowsUpdated", 2)
-	if n.when("newTimestamp").Year() != 2999 {
-		t.Errorf("newTimestamp %s", n.str("newTimestamp"))
-	}
+	n.onlyKeys("success consumerGroup newTimestamp rowsUpdated").
+		is("success", true, "consumerGroup", g, "rowsUpdated", 2)
+	n.is("newTimestamp", "2999-01-01T00:00:00Z")
 	// No cursor moves. Partitions without a cursor start at the new time.
 	e.push(q1, "p", "c")
 	e.pop(q1, group(g)).want("c")
@@ -115,7 +116,10 @@ func TestS7_Subscription(t *testing.T) {
 	e.post(path, `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`).obj(http.StatusOK).is("rowsUpdated", 2)
 	e.push(q2, "later", "e")
 	e.pop(q2, group(g)).want("e")
-	for _, body := range []string{"{}", `{"subscriptionTimestamp":""}`, `{"subscriptionTimestamp":null}`, ""} {
+	for _, body := range []string{
+		"", "{}", "[]", "nope", `{"subscriptionTimestamp":""}`, `{"subscriptionTimestamp":null}`,
+		`{"subscriptionTimestamp":"soon"}`, `{"subscriptionTimestamp":7}`,
+	} {
 		e.post(path, body).obj(http.StatusBadRequest).hasKeys("error")
 	}
 	e.post("/api/v1/consumer-groups/"+e.name("g")+"/subscription", `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`).obj(http.StatusOK).is("rowsUpdated", 0)
@@ -129,6 +133,7 @@ func TestF47_QueueModeDoesNotColourGroups(t *testing.T) {
 	e.finish(g, e.pop(q, all(g)))
 	e.depth(q, g).is("pending", 0, "processing", 0, "ready", 0)
 	e.depth(q, "__QUEUE_MODE__").is("pending", 2, "processing", 1, "ready", 1)
+	e.depth(q, "").is("pending", 2, "processing", 1, "ready", 1) // the lowest cursor
 }
 
 func TestS7_StaticLaggingWinsOverAGroupOfThatName(t *testing.T) {

@@ -81,6 +81,14 @@ func (n node) list(steps ...any) []node {
 	return out
 }
 
+// none checks that the array at steps is empty.
+func (n node) none(steps ...any) {
+	n.t.Helper()
+	if list := n.list(steps...); len(list) > 0 {
+		n.t.Errorf("%s: %s is not empty: %s", n.of, n.at(steps...).path, clip(list[0].text()))
+	}
+}
+
 // has reports whether the object has the key.
 func (n node) has(key string) bool { n.t.Helper(); _, ok := n.fields()[key]; return ok }
 
@@ -203,6 +211,9 @@ func find(t testing.TB, list []node, key, value string) node {
 
 // zeroID is reported for a duplicate whose original message is no longer stored.
 const zeroID = "00000000-0000-0000-0000-000000000000"
+
+// neverMinted is a well-formed id of nothing.
+const neverMinted = "0199aa01-0000-7000-8000-000000000001"
 
 var (
 	uuid7     = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)

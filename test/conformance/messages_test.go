@@ -3,6 +3,7 @@ package conformance
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -22,18 +23,22 @@ func TestS6_MessageListShape(t *testing.T) {
 	q := e.name("n") + ".mail"
 	pushed := e.push(q, "p", "a", "b")
 	pid := e.pop(q, all(e.name("g"))).pid()
-	n := e.get("/api/v1/messages?queue="+q).obj(http.StatusOK).hasKeys("messages mode total").is("total", 2)
+	n := e.get("/api/v1/messages?queue="+q).obj(http.StatusOK).onlyKeys("messages mode total").is("total", 2)
 	n.at("mode").hasKeys("hasQueueMode busGroupsCount type").is("hasQueueMode", false, "busGroupsCount", 1, "type", "bus")
 	m := n.at("messages", 0)
-	m.hasKeys("id transactionId txnHash partitionId queuePath queue partition namespace task status queueStatus busStatus traceId producerSub payloadAvailable segment createdAt leaseExpiresAt data payload")
+	m.onlyKeys("id transactionId txnHash partitionId queuePath queue partition namespace task status queueStatus " +
+		"busStatus traceId producerSub payloadAvailable segment createdAt leaseExpiresAt data payload offset")
 	m.is("id", pushed[1].str("message_id"), "transactionId", "b", "partitionId", pid, "queuePath", q+"/p", "queue", q, "partition", "p",
 		"task", "mail", "traceId", nil, "producerSub", nil, "payloadAvailable", true)
-	m.at("busStatus").hasKeys("consumedBy totalGroups").is("consumedBy", 0, "totalGroups", 1)
-	m.at("segment").hasKeys("seq frameIdx")
+	m.at("busStatus").onlyKeys("consumedBy totalGroups").is("consumedBy", 0, "totalGroups", 1)
+	m.at("segment").onlyKeys("seq frameIdx")
 	if m.at("data").text() != payloadOf("b") || m.at("payload").text() != payloadOf("b") {
 		t.Errorf("data %s, payload %s", m.at("data").text(), m.at("payload").text())
 	}
+	m.is("namespace", strings.TrimSuffix(q, ".mail"))
 	m.when("createdAt")
+	e.get("/api/v1/messages?limit=1&task=mail&ns="+m.str("namespace")).obj(http.StatusOK).is("total", 1)
+	e.get("/api/v1/messages?limit=many").want(http.StatusBadRequest)
 }
 
 func TestS6_MessageListOrderAndPages(t *testing.T) {
@@ -105,7 +110,9 @@ func TestS6_MessageStatuses(t *testing.T) {
 	e.push(q, "p", "dead", "done", "busy", "idle")
 	e.ack("", e.pop(q, "batch=2"), "dead=dlq", "done=completed")
 	e.pop(q, "batch=1").want("busy")
-	list := e.get("/api/v1/messages?queue=" + q).obj(http.StatusOK).list("messages")
+	page := e.get("/api/v1/messages?queue=" + q).obj(http.StatusOK)
+	page.at("mode").is("hasQueueMode", true, "busGroupsCount", 0, "type", "queue")
+	list := page.list("messages")
 	for id, status := range map[string]string{"dead": "dead_letter", "done": "completed", "busy": "processing", "idle": "pending"} {
 		find(t, list, "transactionId", id).is("status", status)
 		if got := e.listed("queue=" + q + "&status=" + status); !slices.Equal(got, []string{id}) {
@@ -114,6 +121,8 @@ func TestS6_MessageStatuses(t *testing.T) {
 	}
 	find(t, list, "transactionId", "busy").when("leaseExpiresAt")
 	find(t, list, "transactionId", "idle").is("leaseExpiresAt", nil)
+	e.get(address(list[0].str("partitionId"), "dead")).obj(http.StatusOK).at("consumerGroups", 0).
+		onlyKeys("name group consumed leaseExpiresAt status deadLetterId jobState attempts retryCount lastError")
 }
 
 func TestS6_MessageDetail(t *testing.T) {
@@ -123,10 +132,11 @@ func TestS6_MessageDetail(t *testing.T) {
 	b := e.pop(q)
 	e.finish(g, e.pop(q, all(g)))
 	n := e.get(address(b.pid(), "a")).obj(http.StatusOK)
-	n.hasKeys("id transactionId data payload traceId producerSub createdAt partitionId partition isEncrypted queue queuePath namespace task status errorMessage retryCount leaseExpiresAt consumerGroups mode queueConfig")
+	n.onlyKeys("id transactionId data payload traceId producerSub createdAt partitionId partition isEncrypted queue " +
+		"queuePath namespace task status errorMessage retryCount leaseExpiresAt consumerGroups mode queueConfig offset")
 	n.is("id", id, "transactionId", "a", "traceId", nil, "producerSub", nil, "partitionId", b.pid(), "partition", "p", "isEncrypted", false, "queue", q, "queuePath", q+"/p",
 		"task", "t", "status", "processing", "errorMessage", nil, "retryCount", 0)
-	n.at("queueConfig").hasKeys("leaseTime retryLimit retryDelay ttl priority").is("leaseTime", 60, "retryLimit", 3)
+	n.at("queueConfig").onlyKeys("leaseTime retryLimit retryDelay ttl priority").is("leaseTime", 60, "retryLimit", 3)
 	groups := n.list("consumerGroups")
 	find(t, groups, "group", g).hasKeys("name group consumed leaseExpiresAt").is("consumed", true)
 	find(t, groups, "group", "__QUEUE_MODE__").is("consumed", false)
@@ -146,6 +156,7 @@ func TestS6_UnknownMessage(t *testing.T) {
 	_, b := taken(e, "a")
 	e.get(address(b.pid(), "ghost")).refuses(http.StatusNotFound, "Message not found")
 	e.get(address("nowhere", "a")).refuses(http.StatusNotFound, "Message not found")
+	e.get("/api/v1/messages/" + b.pid()).want(http.StatusNotFound)
 }
 
 func TestS6_ReadsMoveNothing(t *testing.T) {

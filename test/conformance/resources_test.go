@@ -19,11 +19,12 @@ func TestS5_ListOfQueues(t *testing.T) {
 		n = find(t, e.get("/api/v1/resources/queues").obj(http.StatusOK).list("queues"), "name", q)
 		return n.num("messages", "total") == 4 && n.num("messages", "processing") == 2
 	})
-	n.hasKeys("id name namespace task createdAt partitions retainedBytes segments messages").is("partitions", 2, "task", "mail")
+	n.onlyKeys("id name namespace task createdAt partitions retainedBytes segments messages").
+		is("partitions", 2, "task", "mail")
 	n.matches(uuid7, "id")
 	n.matches(timeMilli, "createdAt")
-	n.at("segments").hasKeys("segments messages")
-	n.at("messages").hasKeys("total pending processing")
+	n.at("segments").onlyKeys("segments messages")
+	n.at("messages").is("pending", 4)
 	if n.num("retainedBytes") < 0 {
 		t.Error("negative size")
 	}
@@ -41,13 +42,21 @@ func TestS5_QueueDetail(t *testing.T) {
 	e.finish("", e.pin(q, "p1", "batch=1"))
 	e.pin(q, "p1", "batch=1")
 	e.ack("", e.pin(q, "p2", "batch=1"), "d=dlq")
-	n := e.detail(q).hasKeys("id name namespace task createdAt options partitions totals retainedBytes segments")
-	n.is("name", q, "namespace", q, "task", "")
+	n, keys := e.detail(q), "id name namespace task createdAt options partitions totals retainedBytes segments"
+	if eager && n.has("offloadedBytes") {
+		keys += " offloadedBytes"
+	}
+	n.onlyKeys(keys).is("name", q, "namespace", q, "task", "")
 	n.matches(timeMilli, "createdAt")
+	n.at("options").onlyKeys("namespace task leaseTime retryLimit deadLetterQueue dlqAfterMaxRetries " +
+		"delayedProcessing windowBuffer retentionEnabled retentionSeconds completedRetentionSeconds " +
+		"maxWaitTimeSeconds minPopWaitTime encryptionEnabled dedupWindowSeconds priority maxSize retryDelay ttl")
 	n.at("options").is("leaseTime", 60, "ttl", 3600, "encryptionEnabled", false)
-	n.at("totals").hasKeys(six).is("total", 5, "pending", 3, "processing", 1, "failed", nil, "deadLetter", 1)
-	p := find(t, n.list("partitions"), "name", "p1").hasKeys("id name createdAt stats oldestMessage newestMessage")
-	p.at("stats").hasKeys(six).is("total", 3, "pending", 2, "processing", 1, "completed", 1, "failed", nil, "deadLetter", 0)
+	n.at("totals").onlyKeys(six).
+		is("total", 5, "completed", 2, "pending", 3, "processing", 1, "failed", nil, "deadLetter", 1)
+	p := find(t, n.list("partitions"), "name", "p1").onlyKeys("id name createdAt stats oldestMessage newestMessage")
+	p.at("stats").onlyKeys(six).
+		is("total", 3, "pending", 2, "processing", 1, "completed", 1, "failed", nil, "deadLetter", 0)
 	find(t, n.list("partitions"), "name", "p2").at("stats").is("deadLetter", 1, "pending", 1)
 	p.when("oldestMessage")
 	p.when("newestMessage")
@@ -77,8 +86,12 @@ func TestS5_DepthShape(t *testing.T) {
 	e.push(q, "p1", "a", "b", "c")
 	e.push(q, "p2", "d")
 	e.pin(q, "p1", all(g), "batch=2")
-	n := e.depth(q, g).hasKeys("queue group pending processing ready partitionsPending partitionsReady conflation effectivePending effectiveReady partitions")
+	n := e.depth(q, g).onlyKeys("queue group pending processing ready partitionsPending partitionsReady conflation " +
+		"effectivePending effectiveReady partitions")
 	n.is("queue", q, "group", g, "pending", 4, "processing", 2, "ready", 2, "partitionsPending", 2, "conflation", false)
+	n.is("partitionsReady", 2, "effectivePending", 4, "effectiveReady", 2)
+	e.get("/api/v1/resources/queues/"+q+"/depth?group=").obj(http.StatusOK).
+		is("group", nil, "pending", 4, "processing", 2)
 	find(t, n.list("partitions"), "partition", "p1").hasKeys("partition pending processing ready").is("pending", 3, "processing", 2, "ready", 1)
 	find(t, n.list("partitions"), "partition", "p2").is("pending", 1, "processing", 0, "ready", 1)
 }
@@ -89,6 +102,11 @@ func TestS5_DepthOfAGroupWithoutACursor(t *testing.T) {
 	e.push(q, "p", "a", "b")
 	e.finish("", e.pop(q, "batch=1"))
 	e.depth(q, e.name("g")).is("pending", 2, "processing", 0, "ready", 2)
+	late := e.name("g")
+	e.popNone(q, group(late), "subscriptionMode=new")
+	e.depth(q, late).is("pending", 0)
+	e.push(q, "p", "c")
+	e.depth(q, late).is("pending", 1, "ready", 1)
 }
 
 func TestS5_DepthOfAConflatingGroup(t *testing.T) {
@@ -146,18 +164,34 @@ func TestS5_DeletedQueueServesItsParkedPops(t *testing.T) {
 	}
 }
 
-func TestS5_Overview(t *testing.T) {
-	e := shared(t)
-	e.push(e.queue(), "p", "a")
-	n := e.get("/api/v1/resources/overview").obj(http.StatusOK).hasKeys("queues partitions namespaces tasks messages lag throughput timestamp statsAge")
-	n.at("messages").hasKeys(six)
-	n.at("lag", "time").hasKeys("avg median min max")
-	n.at("lag", "offset").hasKeys("avg median min max")
-	n.at("throughput").hasKeys("ingestedPerSecond processedPerSecond")
-	if n.num("queues") < 1 {
-		t.Error("no queues")
+func TestS5_TheListingsOfABrokerAddUp(t *testing.T) {
+	_, e := own(t)
+	list := func(name string) node { return e.get("/api/v1/resources/" + name).obj(http.StatusOK) }
+	list("queues").none("queues")
+	e.push("a.x", "p", "1", "2")
+	e.push("b.x", "p", "1")
+	n := list("overview").onlyKeys("queues partitions namespaces tasks messages lag throughput timestamp statsAge")
+	n.is("queues", 2, "partitions", 2, "namespaces", 2, "tasks", 1).when("timestamp")
+	n.at("messages").onlyKeys(six).is("total", 3, "pending", 3)
+	n.at("lag", "time").onlyKeys("avg median min max")
+	if got := n.at("lag", "offset").text(); got != `{"avg":1.5,"median":1.5,"min":1,"max":2}` {
+		t.Errorf("the lag is %s", got)
 	}
-	n.when("timestamp")
+	n.at("throughput").onlyKeys("ingestedPerSecond processedPerSecond")
+
+	e.push("plain", "p", "1")
+	space := list("namespaces").at("namespaces", 0).onlyKeys("namespace queues partitions messages")
+	space.is("namespace", "a", "queues", 1, "partitions", 1).at("messages").is("total", 2, "pending", 2)
+	list("tasks").at("tasks", 0).is("task", "", "queues", 1)
+	list("tasks").at("tasks", 1).is("task", "x", "queues", 2)
+	busiest := list("partitions?limit=1").list("partitions")
+	if len(busiest) != 1 {
+		t.Fatalf("%d partitions", len(busiest))
+	}
+	busiest[0].onlyKeys("id queue partition pending processing lagSeconds").
+		is("queue", "a.x", "partition", "p", "pending", 2)
+	e.pop("plain", "autoAck=true")
+	list("partitions?queue=plain").at("partitions", 0).is("pending", 0, "lagSeconds", nil)
 }
 
 func TestS5_NamespacesAndTasks(t *testing.T) {
@@ -180,15 +214,6 @@ func TestS5_NamespacesAndTasks(t *testing.T) {
 	}
 	check("/api/v1/resources/namespaces", "namespaces", "namespace", ns, 2, 3)
 	check("/api/v1/resources/tasks", "tasks", "task", task, 1, 2)
-}
-
-func TestS5_Partitions(t *testing.T) {
-	e := shared(t)
-	q := e.queue()
-	e.push(q, "p1", "a", "b")
-	e.push(q, "p2", "c")
-	e.pin(q, "p2", "autoAck=true")
-	e.get("/api/v1/resources/partitions?queue=" + q + "&limit=10").want(http.StatusOK).json()
 }
 
 func TestS5_FirstMessageIsCountedAtOnce(t *testing.T) {

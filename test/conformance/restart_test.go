@@ -136,10 +136,12 @@ func TestR44_SeeksAndDeletesSurviveARestart(t *testing.T) {
 	e.push(gone, "p", "x")
 	e.finish(g, e.pop(q, all(g)))
 	e.seek(g, q, farPast).want(http.StatusOK)
+	e.seek("__QUEUE_MODE__", q, `{"toEnd":true}`).want(http.StatusOK)
 	e.del("/api/v1/resources/queues/" + gone).want(http.StatusOK)
 	b.Kill()
 	e = b.Restart(t)
 	e.pop(q, group(g)).want("a", "b")
+	e.popNone(q)
 	e.notThere(gone)
 	e.push(gone, "p", "x")[0].is("offset", 0)
 }

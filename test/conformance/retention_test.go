@@ -234,6 +234,7 @@ func TestS7_LagOfAnEmptiedQueueIsZero(t *testing.T) {
 	e.configure(q, `{"maxWaitTimeSeconds":1}`)
 	e.eventually("the queue empties", func() bool { return e.retained(q) == 0 })
 	e.depth(q, g).is("pending", 0, "ready", 0, "partitionsPending", 0)
-	find(t, e.get("/api/v1/consumer-groups").arr(http.StatusOK), "name", g).is("totalLag", 0, "partitionsWithLag", 0)
+	find(t, e.get("/api/v1/consumer-groups").arr(http.StatusOK), "name", g).
+		is("totalLag", 0, "partitionsWithLag", 0, "maxTimeLag", 0, "state", "Stable")
 	e.get("/api/v1/consumer-groups/"+g).obj(http.StatusOK).at(q, "partitions", 0).is("offsetLag", 0)
 }

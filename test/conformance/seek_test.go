@@ -19,13 +19,11 @@ func TestS7_QueueSeekShape(t *testing.T) {
 	e := shared(t, "R44")
 	q, g := queueWithPartitions(e, 3), e.name("g")
 	e.pop(q, all(g))
-	n := e.seek(g, q, `{"toEnd":true}`).obj(http.StatusOK)
+	n := e.seek(g, q, `{"toEnd":true,"timestamp":null}`).obj(http.StatusOK)
 	n.onlyKeys("success consumerGroup queueName seekToEnd targetTimestamp partitionsUpdated repeated skipped dryRun")
 	n.is("success", true, "consumerGroup", g, "queueName", q, "seekToEnd", true, "targetTimestamp", nil, "partitionsUpdated", 3)
-	n = e.seek(g, q, farPast).obj(http.StatusOK).is("success", true, "seekToEnd", false, "partitionsUpdated", 3)
-	if at := n.when("targetTimestamp"); at.Year() != 2001 {
-		t.Errorf("targetTimestamp %v", at)
-	}
+	e.seek(g, q, `{"timestamp":"2001-01-01"}`).obj(http.StatusOK).
+		is("success", true, "seekToEnd", false, "targetTimestamp", "2001-01-01", "partitionsUpdated", 3)
 }
 
 func TestS7_PartitionSeekShape(t *testing.T) {
@@ -52,6 +50,7 @@ func TestS7_SeekRefusals(t *testing.T) {
 	}
 	e.pinSeek(g, q, "p", "nope").obj(http.StatusBadRequest).hasKeys("error")
 	e.pinSeek(g, q, "p", `{"toEnd":false}`).refuses(http.StatusBadRequest, "Must specify toEnd=true or a timestamp")
+	e.pinSeek(g, q, "p", `{"toEnd":"yes"}`).want(http.StatusBadRequest)
 	e.depth(q, g).is("pending", 1, "processing", 1)
 }
 
@@ -71,6 +70,7 @@ func TestS7_SeekOfNothing(t *testing.T) {
 	q, g := e.queue(), e.name("g")
 	shape := func() {
 		n := e.seek(g, q, `{"toEnd":true}`).refuses(http.StatusNotFound, "Queue not found or has no partitions")
+		n.onlyKeys("success error consumerGroup queueName partitionsUpdated")
 		n.is("success", false, "consumerGroup", g, "queueName", q, "partitionsUpdated", 0)
 	}
 	shape()
@@ -164,7 +164,9 @@ func TestR44_SeekOfAGroupThatNeverPopped(t *testing.T) {
 	e.push(q, "p", "a")
 	e.seek(g, q, `{"toEnd":true}`).obj(http.StatusOK).is("success", true, "partitionsUpdated", 1)
 	e.push(q, "p", "b")
-	e.pop(q, all(g)).want("b")
+	at, h := e.pop(q, all(g)).want("b").msgs[0].str("createdAt"), e.name("g")
+	e.seek(h, q, `{"timestamp":`+quote(at)+`}`).want(http.StatusOK)
+	e.pop(q, all(h)).want("b")
 }
 
 func TestR44_SeekOfQueueMode(t *testing.T) {

@@ -191,12 +191,14 @@ func TestR45_DeletedGroupStartsAfresh(t *testing.T) {
 	e := shared(t, "F29", "S7")
 	q, g := e.queue(), e.name("g")
 	e.push(q, "p", "a", "b")
-	b := e.pop(q, all(g), "batch=1").want("a")
+	e.push(q, "unread", "x")
+	b := e.pin(q, "p", all(g), "batch=1").want("a")
 	n := e.del("/api/v1/consumer-groups/" + seg(g) + "?deleteMetadata=true").obj(http.StatusOK)
-	n.hasKeys("success consumerGroup deletedPartitions metadataDeleted").
-		is("success", true, "consumerGroup", g, "deletedPartitions", 1, "metadataDeleted", true)
+	n.onlyKeys("success consumerGroup deletedPartitions metadataDeleted").
+		is("success", true, "consumerGroup", g, "deletedPartitions", 2, "metadataDeleted", true)
 	refused(noConsumer, e.ack(g, b, "a=completed")...)
 	e.leased(b.lease, false)
+	e.del("/api/v1/consumer-groups/"+seg(g)+"?deleteMetadata=yes").obj(http.StatusOK).is("deletedPartitions", 0)
 	if got := e.get("/api/v1/consumer-groups/" + seg(g)).obj(http.StatusOK).keys(); len(got) != 0 {
 		t.Errorf("the group still has %v", got)
 	}
@@ -230,6 +232,7 @@ func TestR45_DeleteOnOneQueueOnly(t *testing.T) {
 	e.finish(g, e.pop(q1, all(g)))
 	e.finish(g, e.pop(q2, all(g)))
 	e.del("/api/v1/consumer-groups/"+seg(g)+"/queues/"+seg(q1)+"?deleteMetadata=true").obj(http.StatusOK).
+		onlyKeys("success consumerGroup queueName deletedPartitions metadataDeleted").
 		is("success", true, "consumerGroup", g, "queueName", q1, "deletedPartitions", 1, "metadataDeleted", true)
 	e.pop(q1, all(g)).want("a")
 	e.popNone(q2, all(g))
@@ -240,6 +243,9 @@ func TestR45_DeleteOfNothing(t *testing.T) {
 	g := e.name("g")
 	e.del("/api/v1/consumer-groups/"+g+"?deleteMetadata=true").obj(http.StatusOK).is("success", true, "deletedPartitions", 0)
 	e.del("/api/v1/consumer-groups/"+g+"/queues/"+e.queue()+"?deleteMetadata=true").obj(http.StatusOK).is("success", true, "deletedPartitions", 0)
+	e.del("/api/v1/consumer-groups/"+g).obj(http.StatusOK).is("deletedPartitions", 0)
+	e.del("/api/v1/consumer-groups/"+g+"/queues/q?deleteMetadata=0").obj(http.StatusOK).is("metadataDeleted", false)
+	e.del("/api/v1/consumer-groups/" + g + "?deleteMetadata=maybe").want(http.StatusBadRequest)
 }
 
 func TestS20_DeletedGroupWakesItsParkedPops(t *testing.T) {

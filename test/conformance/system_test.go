@@ -21,20 +21,24 @@ func TestS10_MaintenanceShapes(t *testing.T) {
 	_, e := own(t)
 	covers(t, "R120", "R121")
 	n := e.get("/api/v1/system/maintenance").obj(http.StatusOK)
-	n.hasKeys("maintenanceMode popMaintenanceMode bufferedMessages bufferHealthy bufferStats")
+	n.onlyKeys("maintenanceMode popMaintenanceMode bufferedMessages bufferHealthy bufferStats")
 	n.is("maintenanceMode", false, "popMaintenanceMode", false, "bufferedMessages", 0, "bufferHealthy", true)
-	n.at("bufferStats").hasKeys("pendingCount failedCount dbHealthy failedFiles").is("pendingCount", 0, "failedCount", 0, "dbHealthy", true).
-		at("failedFiles").hasKeys("count totalBytes totalMB failoverCount qos0Count")
-	n = e.maintenance("maintenance", true).hasKeys("maintenanceMode bufferedMessages bufferHealthy message")
+	n.at("bufferStats").onlyKeys("pendingCount failedCount dbHealthy failedFiles").
+		is("pendingCount", 0, "failedCount", 0, "dbHealthy", true).
+		at("failedFiles").onlyKeys("count totalBytes totalMB failoverCount qos0Count")
+	n = e.maintenance("maintenance", true).onlyKeys("maintenanceMode bufferedMessages bufferHealthy message")
 	n.is("maintenanceMode", true, "message", "Maintenance mode ENABLED. All PUSHes routing to file buffer.")
+	e.get("/api/v1/system/shared-state").obj(http.StatusOK).is("maintenance_mode", true, "pop_maintenance_mode", false)
 	n = e.maintenance("maintenance", false)
 	n.is("maintenanceMode", false, "message", "Maintenance mode DISABLED. Background processor will drain buffer to DB.")
 	for _, path := range []string{"maintenance", "maintenance/pop"} {
-		for _, body := range []string{"{}", `{"enabled":"true"}`, `{"enabled":1}`, `{"enabled":null}`} {
+		for _, body := range []string{"", "{}", `{"enabled":"true"}`, `{"enabled":1}`, `{"enabled":null}`} {
 			e.post("/api/v1/system/"+path, body).refuses(http.StatusBadRequest, "enabled (boolean) is required")
 		}
+		e.post("/api/v1/system/"+path, "nope").want(http.StatusBadRequest)
 	}
-	e.get("/api/v1/system/maintenance/pop").obj(http.StatusOK).is("popMaintenanceMode", false, "message", "Pop maintenance mode is OFF. Normal operation.")
+	e.get("/api/v1/system/maintenance/pop").obj(http.StatusOK).onlyKeys("popMaintenanceMode message").
+		is("popMaintenanceMode", false, "message", "Pop maintenance mode is OFF. Normal operation.")
 	e.maintenance("maintenance/pop", true).is("popMaintenanceMode", true, "message", "Pop maintenance mode ENABLED. All POP operations will return empty arrays.")
 	e.get("/api/v1/system/maintenance/pop").obj(http.StatusOK).is("popMaintenanceMode", true)
 	e.get("/api/v1/system/maintenance").obj(http.StatusOK).is("popMaintenanceMode", true)
@@ -119,8 +123,10 @@ func TestR120_ReplaysAndTransactionsAreRefused(t *testing.T) {
 	src, b := taken(e, "x", "y")
 	e.maintenance("maintenance", true)
 	for _, path := range []string{"/api/v1/dlq/" + row.str("id") + "/replay", address(row.str("partitionId"), "a") + "/retry"} {
-		e.post(path, "").obj(http.StatusServiceUnavailable).is("success", false, "result", "maintenance")
+		e.post(path, "").obj(http.StatusServiceUnavailable).
+			is("success", false, "result", "maintenance", "dlqRowRemoved", false)
 	}
+	e.post("/api/v1/dlq/replay", `{"queue":`+quote(q)+`}`).obj(http.StatusServiceUnavailable).is("code", "maintenance")
 	if len(e.dlq(q)) != 1 {
 		t.Error("the row went away")
 	}

@@ -184,11 +184,14 @@ func TestR111_KnownIDRollsBack(t *testing.T) {
 	q := e.queue()
 	e.push(q, "p", "old")
 	src, b := taken(e, "a")
-	n := e.transact(txAck("", "a", b.pid(), b.lease, "completed"), txPush(item(q, "p", "new", "1"), item(q, "p", "old", "1")))
+	fresh := e.queue()
+	pushes := txPush(item(fresh, "p", "x", "1"), item(q, "p", "new", "1"), item(q, "p", "old", "1"))
+	n := e.transact(txAck("", "a", b.pid(), b.lease, "completed"), pushes)
 	rolledBack(n, "duplicate")
 	if !strings.HasPrefix(n.str("error"), "QDUP") {
 		t.Errorf("error %q", n.str("error"))
 	}
+	e.notThere(fresh)
 	e.pop(q).want("old")
 	e.depth(src, "").is("pending", 1, "processing", 1)
 	// In another partition the id is new.
@@ -214,21 +217,23 @@ func TestR112_RefusedAcksRollBack(t *testing.T) {
 	e.push(q, "p", "later")
 	e.ack("", b, "a=completed")
 	out := e.queue()
-	for name, ack := range map[string]string{
-		"wrong lease":        txAck("", "b", b.pid(), "0199aa01-0000-7000-8000-000000000001", "completed"),
-		"above the batch":    txAck("", "later", b.pid(), b.lease, "completed"),
-		"failed below":       txAck("", "a", b.pid(), b.lease, "failed"),
-		"retry below":        txAck("", "a", b.pid(), b.lease, "retry"),
-		"dlq below":          txAck("", "a", b.pid(), b.lease, "dlq"),
-		"unknown id":         txAck("", "ghost", b.pid(), b.lease, "completed"),
-		"unknown partition":  txAck("", "b", "nowhere", b.lease, "completed"),
-		"group never popped": txAck(e.name("g"), "b", b.pid(), "", "completed"),
+	const unknown = "ack references unknown transactionId"
+	delayed := ackItem("b", b.pid(), b.lease, "completed", `"type":"ack"`, `"delayMs":5`)
+	good := txAck("", "b", b.pid(), b.lease, "completed")
+	for acks, reason := range map[string]string{
+		txAck("", "b", b.pid(), neverMinted, "completed"):              badLease,
+		txAck("", "b", b.pid(), "nonsense", "completed"):               badLease,
+		txAck("", "later", b.pid(), b.lease, "completed"):              unknown,
+		txAck("", "a", b.pid(), b.lease, "failed") + "," + good:        committed,
+		txAck("", "a", b.pid(), b.lease, "retry"):                      committed,
+		txAck("", "a", b.pid(), b.lease, "dlq"):                        committed,
+		good + "," + txAck("", "ghost", b.pid(), b.lease, "completed"): unknown,
+		txAck("", "b", "nowhere", b.lease, "completed"):                "malformed partitionId",
+		txAck(e.name("g"), "b", b.pid(), "", "completed"):              noConsumer,
+		delayed: "delayMs applies to failed and retry",
 	} {
-		n := e.transact(txPush(item(out, "p", "o", "1")), ack)
-		rolledBack(n, "rejected_ack")
-		if name == "unknown id" {
-			n.is("error", "QTXN ack references unknown transactionId; transaction rolled back")
-		}
+		n := e.transact(txPush(item(out, "p", "o", "1")), acks)
+		rolledBack(n, "rejected_ack").is("error", "QTXN "+reason+"; transaction rolled back")
 	}
 	e.notThere(out)
 	e.leased(b.lease, true)
@@ -299,6 +304,8 @@ func TestR113_RequiredLeasesFence(t *testing.T) {
 	out := e.queue()
 	stale := `"requiredLeases":["0199aa01-0000-7000-8000-000000000001"]`
 	rolledBack(e.transactWith(stale, txAck("", "a", b.pid(), "", "completed"), txPush(item(out, "p", "o", "1"))).obj(http.StatusOK), "rejected_ack")
+	malformed := e.transactWith(`"requiredLeases":["nonsense"]`, txAck("", "a", b.pid(), "", "completed"))
+	rolledBack(malformed.obj(http.StatusOK), "rejected_ack")
 	e.notThere(out)
 	e.transactWith(`"requiredLeases":[`+quote(b.lease)+`]`, txAck("", "a", b.pid(), "", "completed"), txPush(item(out, "p", "o", "1"))).obj(http.StatusOK).is("success", true)
 	e.pop(out).want("o")
@@ -335,6 +342,8 @@ func TestR113_ExpiredRequiredLeaseIsRejected(t *testing.T) {
 func TestS20_OwnLeaseBeatsRequiredLeases(t *testing.T) {
 	e := shared(t, "R113")
 	q, b := taken(e, "a")
+	stale := txAck("", "a", b.pid(), neverMinted, "completed")
+	rolledBack(e.transactWith(`"requiredLeases":[`+quote(b.lease)+`]`, stale).obj(http.StatusOK), "rejected_ack")
 	e.transactWith(`"requiredLeases":["0199aa01-0000-7000-8000-000000000001"]`, txAck("", "a", b.pid(), b.lease, "completed")).obj(http.StatusOK).is("success", true)
 	e.popNone(q)
 }
@@ -366,10 +375,14 @@ func TestR114_TheFirstRefusalNamesTheReason(t *testing.T) {
 	rolledBack(e.transact(known, bad), "rejected_ack")
 	rolledBack(e.transact(bad, known), "rejected_ack")
 	rolledBack(e.transact(known), "duplicate")
+	// Acks see the state before the pushes.
+	n := e.transact(txPush(item(q, "p", "new", "1")), txAck("", "new", b.pid(), "", "completed"))
+	rolledBack(n, "rejected_ack").is("error", "QTXN ack references unknown transactionId; transaction rolled back")
 }
 
 func TestS20_TransactionNameLimits(t *testing.T) {
 	e := shared(t)
+	rolledBack(e.transact(txPush(item(strings.Repeat("q", 500), "p", "a", "1"))), "name_too_long")
 	for _, it := range []string{item(strings.Repeat("q", 412), "", "a", "1"), item("q", "", strings.Repeat("i", 65536), "1")} {
 		r := e.post("/api/v1/transaction", `{"operations":[`+txPush(it)+`]}`)
 		switch r.status {
