@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/log"
+	"queend/test/harness"
 )
 
 // served starts the whole API on a real socket, with a broker on a directory
@@ -84,28 +84,17 @@ func listenOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *test
 // do sends a request and returns the response; headers are name, value pairs.
 func (h *testServer) do(method, path, body string, headers ...string) response {
 	h.t.Helper()
-	req, err := http.NewRequest(method, "http://"+h.addr+path, strings.NewReader(body))
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	for i := 0; i+1 < len(headers); i += 2 {
-		req.Header.Set(headers[i], headers[i+1])
-	}
-	client := http.DefaultClient
+	scheme, client := "http://", http.DefaultClient
 	if h.tls != nil {
-		req.URL.Scheme, client = "https", &http.Client{Transport: &http.Transport{TLSClientConfig: h.tls}}
+		scheme, client = "https://", &http.Client{Transport: &http.Transport{TLSClientConfig: h.tls}}
 		defer client.CloseIdleConnections()
 	}
-	resp, err := client.Do(req)
+	url := scheme + h.addr + path
+	resp, err := harness.Send(context.Background(), client, method, url, strings.NewReader(body), headers...)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	return response{resp.StatusCode, resp.Header, string(text), resp.Close}
+	return response{resp.Status, resp.Header, string(resp.Body), resp.Close}
 }
 
 // ask is like do, but requires the status and decodes the JSON body.

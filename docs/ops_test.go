@@ -3,7 +3,6 @@ package docs
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -86,17 +85,12 @@ var (
 // running broker.
 func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 	t.Parallel()
-	resp, err := http.Get("http://" + startBroker(t, nil).Addr + "/metrics/prometheus")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
+	page, err := startBroker(t, nil).Get(http.DefaultClient, "/metrics/prometheus")
 	if err != nil {
 		t.Fatal(err)
 	}
 	shown := map[string]bool{}
-	for _, m := range typeLine.FindAllStringSubmatch(string(page), -1) {
+	for _, m := range typeLine.FindAllStringSubmatch(string(page.Body), -1) {
 		if m[2] == "histogram" {
 			shown[m[1]+"_bucket"] = true
 		} else {

@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
 // version is the version of everything that the tests build from this checkout.
@@ -243,18 +245,10 @@ func (b *running) post(path, body string) { b.do(http.MethodPost, path, body) }
 
 func (b *running) do(method, path, body string) {
 	b.t.Helper()
-	req, err := http.NewRequest(method, b.base+path, strings.NewReader(body))
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	client := http.Client{Timeout: 60 * time.Second}
-	resp, err := client.Do(req)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if text, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode >= 300 {
-		b.t.Fatalf("%s %s: %d %v %s", method, path, resp.StatusCode, err, text)
+	client := &http.Client{Timeout: 60 * time.Second}
+	resp, err := harness.Send(b.t.Context(), client, method, b.base+path, strings.NewReader(body))
+	if err != nil || resp.Status >= 300 {
+		b.t.Fatalf("%s %s: %d %v %s", method, path, resp.Status, err, resp.Body)
 	}
 }
 

@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"time"
+
+	"queend/test/harness"
 )
 
 // The ways in which a request to a cluster under faults may fail.
@@ -33,47 +34,35 @@ var httpClient = http.Client{
 }
 
 // call sends a request with a JSON body, unless that is nil, and decodes the response into answer.
-func call(ctx context.Context, method, url string, body, answer any) error {
-	return callWith(ctx, method, url, http.Header{}, body, answer)
-}
-
-func callWith(ctx context.Context, method, url string, header http.Header, body, answer any) (err error) {
+func call(ctx context.Context, method, url string, body, answer any, headers ...string) (err error) {
 	var text []byte
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
 			return err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(text))
-	if err != nil {
-		return err
-	}
-	req.Header = header
-	resp, err := httpClient.Do(req)
+	resp, err := harness.Send(ctx, &httpClient, method, url, bytes.NewReader(text), headers...)
 	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
 		return fmt.Errorf("%w: %w", errUnreached, err)
 	}
-	if err == nil {
-		text, err = io.ReadAll(resp.Body)
-		err = errors.Join(err, resp.Body.Close())
-	}
+	text = resp.Body
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
-	case resp.StatusCode == http.StatusNoContent:
+	case resp.Status == http.StatusNoContent:
 		return nil
-	case resp.StatusCode < 300:
+	case resp.Status < 300:
 		return json.Unmarshal(text, answer)
-	case resp.StatusCode == http.StatusServiceUnavailable && bytes.Contains(text, []byte(`"no_leader"`)):
+	case resp.Status == http.StatusServiceUnavailable && bytes.Contains(text, []byte(`"no_leader"`)):
 		return fmt.Errorf("%w: %s", errNoLeader, text)
-	case resp.StatusCode == http.StatusServiceUnavailable && bytes.Contains(text, []byte(`"starting: `)):
+	case resp.Status == http.StatusServiceUnavailable && bytes.Contains(text, []byte(`"starting: `)):
 		return fmt.Errorf("%w: %s", errUnreached, text) // the port is open while the directory is read
-	case resp.StatusCode == http.StatusServiceUnavailable:
+	case resp.Status == http.StatusServiceUnavailable:
 		return fmt.Errorf("%w: %s", errUnknown, text)
-	case resp.StatusCode >= 500:
-		return fmt.Errorf("%w: %s %s answered %d: %.300s", errDisk, method, url, resp.StatusCode, text)
+	case resp.Status >= 500:
+		return fmt.Errorf("%w: %s %s answered %d: %.300s", errDisk, method, url, resp.Status, text)
 	}
-	return fmt.Errorf("%s %s answered %d: %.300s", method, url, resp.StatusCode, text)
+	return fmt.Errorf("%s %s answered %d: %.300s", method, url, resp.Status, text)
 }
 
 // unexplained returns the error of a request, unless the loss of a member or a connection explains it.

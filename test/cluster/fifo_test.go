@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -33,8 +32,8 @@ type fifoMessage struct {
 
 func callSQS(ctx context.Context, url, action string, request map[string]any, answer any) error {
 	request["QueueUrl"] = url + "/000000000000/" + fifoQueue
-	header := http.Header{"X-Amz-Target": {"AmazonSQS." + action}, "Content-Type": {"application/x-amz-json-1.0"}}
-	return callWith(ctx, "POST", url, header, request, answer)
+	return call(ctx, "POST", url, request, answer,
+		"X-Amz-Target", "AmazonSQS."+action, "Content-Type", "application/x-amz-json-1.0")
 }
 
 func (l *fifoLedger) create(ctx context.Context, url string) error {

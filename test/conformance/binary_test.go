@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,23 +13,7 @@ import (
 // postUndocumented is post for a body or a response that openapi.json does not describe.
 func (e *env) postUndocumented(path, body string) reply {
 	e.Helper()
-	req, err := http.NewRequest("POST", e.base+path, strings.NewReader(body))
-	if err != nil {
-		e.Fatal(err)
-	}
-	for i := 0; i+1 < len(e.headers); i += 2 {
-		req.Header.Set(e.headers[i], e.headers[i+1])
-	}
-	resp, err := httpClient.Do(req)
-	if err != nil {
-		e.Fatal(err)
-	}
-	defer resp.Body.Close() //nolint:errcheck // only read from
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		e.Fatal(err)
-	}
-	return reply{t: e.T, what: fmt.Sprintf("POST %s %q", path, clip(body)), status: resp.StatusCode, header: resp.Header, body: text}
+	return e.undocumented("POST", path, body)
 }
 
 func (e *env) pushBinary(flags byte, messages ...form.Message) reply {

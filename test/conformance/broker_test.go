@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -72,16 +71,8 @@ func bodiesReleased(b *harness.Broker) error {
 }
 
 func metricsOf(b *harness.Broker) (string, error) {
-	req, err := b.ReadRequest("/metrics/prometheus")
-	if err != nil {
-		return "", err
-	}
-	resp, err := httpClient.Do(req)
-	if err != nil {
-		return "", err
-	}
-	page, err := io.ReadAll(resp.Body)
-	return string(page), errors.Join(err, resp.Body.Close())
+	resp, err := b.Get(httpClient, "/metrics/prometheus")
+	return string(resp.Body), err
 }
 
 // Restart restarts the broker on the same directory. vars, if given, replace the environment.

@@ -111,30 +111,15 @@ func (e *env) start(method, path, body string) *pending {
 // exchange performs a request. It returns an error if the response, or a request that succeeded,
 // violates the broker's OpenAPI document.
 func exchange(ctx context.Context, e *env, method, path, body string) (reply, error) {
-	var content io.Reader
+	headers := e.headers
 	if body != "" {
-		content = strings.NewReader(body)
+		headers = append([]string{"Content-Type", "application/json"}, headers...)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, e.base+path, content)
-	if err != nil {
-		return reply{}, err
-	}
-	if body != "" {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	for i := 0; i+1 < len(e.headers); i += 2 {
-		req.Header.Set(e.headers[i], e.headers[i+1])
-	}
-	resp, err := httpClient.Do(req)
-	if err != nil {
-		return reply{}, err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
+	resp, err := harness.Send(ctx, httpClient, method, e.base+path, strings.NewReader(body), headers...)
 	if err == nil {
-		err = document.check(method, path, body, resp.StatusCode, resp.Header, data)
+		err = document.check(method, path, body, resp.Status, resp.Header, resp.Body)
 	}
-	return reply{status: resp.StatusCode, header: resp.Header, body: data}, err
+	return reply{status: resp.Status, header: resp.Header, body: resp.Body}, err
 }
 
 // wait returns the response, which must arrive within the limit.
@@ -176,6 +161,17 @@ func (p *pending) stillParked() {
 func (e *env) do(method, path, body string) reply {
 	e.Helper()
 	return e.start(method, path, body).wait(65 * time.Second)
+}
+
+// undocumented is do for a request or a response that openapi.json does not describe.
+func (e *env) undocumented(method, path, body string) reply {
+	e.Helper()
+	resp, err := harness.Send(e.Context(), httpClient, method, e.base+path, strings.NewReader(body), e.headers...)
+	if err != nil {
+		e.Fatal(err)
+	}
+	what := fmt.Sprintf("%s %s %q", method, path, clip(body))
+	return reply{t: e.T, what: what, status: resp.Status, header: resp.Header, body: resp.Body}
 }
 
 // get, post and del are do for the three usual methods.

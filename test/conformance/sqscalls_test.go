@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -218,18 +217,9 @@ func (q sqsQueue) expire(messages ...types.Message) {
 // sqsRaw sends a request that is not in the OpenAPI document, and checks the status and parts of the response.
 func (e *env) sqsRaw(method, path, body string, status int, parts ...string) (string, http.Header) {
 	e.Helper()
-	req, err := http.NewRequestWithContext(e.Context(), method, e.base+path, strings.NewReader(body))
-	assert.NilError(e.T, err)
-	for name, value := range textMap(e.headers) {
-		req.Header.Set(name, value)
-	}
-	resp, err := httpClient.Do(req)
-	assert.NilError(e.T, err)
-	got, err := io.ReadAll(resp.Body)
-	assert.NilError(e.T, errors.Join(err, resp.Body.Close()))
-	assert.Equal(e.T, resp.StatusCode, status, string(got))
+	got := e.undocumented(method, path, body).want(status)
 	for _, part := range parts {
-		assert.Assert(e.T, strings.Contains(string(got), part), "%s has no %s", got, part)
+		assert.Assert(e.T, strings.Contains(string(got.body), part), "%s has no %s", got.body, part)
 	}
-	return string(got), resp.Header
+	return string(got.body), got.header
 }

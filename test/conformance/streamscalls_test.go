@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -104,16 +103,7 @@ func noEffect(n node) node {
 // postAnything sends a body that the OpenAPI document need not allow, and expects status 200.
 func (e *env) postAnything(path, body string) node {
 	e.Helper()
-	resp, err := httpClient.Post(e.base+path, "application/json", strings.NewReader(body))
-	if err != nil {
-		e.Fatal(err)
-	}
-	defer resp.Body.Close() //nolint:errcheck // only read from
-	data, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		e.Fatalf("POST %s: status %d, %v: %s", path, resp.StatusCode, err, clip(string(data)))
-	}
-	return node{t: e.T, of: "POST " + path, raw: data}
+	return e.with("Content-Type", "application/json").undocumented("POST", path, body).obj(http.StatusOK)
 }
 
 // rows reads the state.

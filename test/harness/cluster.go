@@ -218,19 +218,11 @@ var probe = http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{Dis
 
 // ask returns the status and the body of a route that reads, or 0 if there is no response.
 func (b *Broker) ask(path string) (status int, body []byte) {
-	req, err := b.ReadRequest(path)
+	resp, err := b.Get(&probe, path)
 	if err != nil {
 		return 0, nil
 	}
-	resp, err := probe.Do(req)
-	if err != nil {
-		return 0, nil
-	}
-	body, err = io.ReadAll(resp.Body)
-	if errors.Join(err, resp.Body.Close()) != nil {
-		return 0, nil
-	}
-	return resp.StatusCode, body
+	return resp.Status, resp.Body
 }
 
 // role returns what /health says about a member.

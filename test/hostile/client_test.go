@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
 // answer is an HTTP response.
@@ -25,17 +27,8 @@ type answer struct {
 
 // try makes a request and returns any connection error. A body declared as JSON must be valid.
 func (n *node) try(ctx context.Context, method, path string, body io.Reader) (answer, error) {
-	req, err := http.NewRequestWithContext(ctx, method, n.URL+path, body)
-	if err != nil {
-		return answer{}, err
-	}
-	resp, err := n.client.Do(req)
-	if err != nil {
-		return answer{}, err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	a := answer{resp.StatusCode, resp.Header, text}
+	resp, err := harness.Send(ctx, n.client, method, n.URL+path, body)
+	a, text := answer{resp.Status, resp.Header, resp.Body}, resp.Body
 	if err == nil && len(text) > 0 && strings.HasPrefix(a.header.Get("Content-Type"), "application/json") && !json.Valid(text) {
 		err = fmt.Errorf("%s %s: the answer is no JSON: %.200q", method, path, text)
 	}

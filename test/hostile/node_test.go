@@ -2,7 +2,6 @@ package hostile
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strconv"
@@ -52,16 +51,11 @@ func start(t testing.TB, env ...string) *node {
 // response, because some tests leave the broker stopped or broken.
 func (n *node) bodyBytes() int64 {
 	client := http.Client{Timeout: 5 * time.Second, Transport: n.client.Transport}
-	resp, err := client.Get(n.URL + "/metrics/prometheus")
-	if err != nil {
+	resp, err := n.Get(&client, "/metrics/prometheus")
+	if err != nil || resp.Status != http.StatusOK {
 		return 0
 	}
-	defer resp.Body.Close() //nolint:errcheck // only read from
-	page, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		return 0
-	}
-	_, rest, _ := strings.Cut(string(page), "\nqueend_request_body_bytes ")
+	_, rest, _ := strings.Cut(string(resp.Body), "\nqueend_request_body_bytes ")
 	text, _, _ := strings.Cut(rest, "\n")
 	bytes, err := strconv.ParseFloat(text, 64)
 	if err != nil {

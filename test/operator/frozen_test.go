@@ -31,9 +31,9 @@ func TestCL33_TheLongPollsOfAFrozenFollowerGetNoMessages(t *testing.T) {
 	frozen := make(chan string, 1)
 	go func() { frozen <- poll(follower) }()
 	c.await("the poll has parked", func() bool {
-		var page strings.Builder
-		c.must(metricsOf(leader, &page))
-		return strings.Contains(page.String(), `queen_parked_long_polls{queue="jobs"} 1`)
+		page, err := leader.Get(http.DefaultClient, "/metrics/prometheus")
+		c.must(err)
+		return strings.Contains(string(page.Body), `queen_parked_long_polls{queue="jobs"} 1`)
 	})
 	c.must(follower.Signal(syscall.SIGSTOP))
 	time.Sleep(3 * time.Second) // the rule is about the time without a report

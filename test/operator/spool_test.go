@@ -1,8 +1,6 @@
 package operator
 
 import (
-	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -27,8 +25,8 @@ func TestRecordsThatWereSetAsideCanBeListedExportedAndCleared(t *testing.T) {
 		awaitCount := func(want string) {
 			for _, m := range members {
 				poll.WaitOn(t, func(poll.LogT) poll.Result {
-					var page strings.Builder
-					if err := metricsOf(m, &page); err != nil || !strings.Contains(page.String(), "\nqueen_file_buffer_failed "+want+"\n") {
+					page, err := m.Get(http.DefaultClient, "/metrics/prometheus")
+					if err != nil || !strings.Contains(string(page.Body), "\nqueen_file_buffer_failed "+want+"\n") {
 						return poll.Continue("not %s records: %v", want, err)
 					}
 					return poll.Success()
@@ -75,13 +73,4 @@ func TestRecordsThatWereSetAsideCanBeListedExportedAndCleared(t *testing.T) {
 		c.run(b, exit.OK, "spool.clear", "audit")
 		awaitCount("0")
 	}
-}
-
-func metricsOf(b *harness.Broker, to io.Writer) error {
-	resp, err := http.Get(b.URL + "/metrics/prometheus")
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, resp.Body)
-	return errors.Join(err, resp.Body.Close())
 }

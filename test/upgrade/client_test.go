@@ -2,10 +2,10 @@ package upgrade
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -48,26 +48,19 @@ func (c *client) try(request string, body, out any) error {
 			return err
 		}
 	}
-	req, err := http.NewRequest(method, c.urls[c.sent.Add(1)%uint64(len(c.urls))]+path, &encoded)
-	if err != nil {
-		return err
-	}
-	resp, err := transport.Do(req)
-	if err != nil {
-		return errors.Join(errUnknown, err)
-	}
-	text, err := io.ReadAll(resp.Body)
-	switch err = errors.Join(err, resp.Body.Close()); {
+	url := c.urls[c.sent.Add(1)%uint64(len(c.urls))] + path
+	resp, err := harness.Send(context.Background(), transport, method, url, &encoded)
+	switch {
 	case err != nil:
 		return errors.Join(errUnknown, err)
-	case resp.StatusCode == http.StatusServiceUnavailable:
-		return fmt.Errorf("%s: %w: %s", req.URL, errUnknown, text)
-	case resp.StatusCode >= http.StatusBadRequest:
-		return fmt.Errorf("%s: status %d: %s", req.URL, resp.StatusCode, text)
-	case out == nil || resp.StatusCode == http.StatusNoContent:
+	case resp.Status == http.StatusServiceUnavailable:
+		return fmt.Errorf("%s: %w: %s", url, errUnknown, resp.Body)
+	case resp.Status >= http.StatusBadRequest:
+		return fmt.Errorf("%s: status %d: %s", url, resp.Status, resp.Body)
+	case out == nil || resp.Status == http.StatusNoContent:
 		return nil
 	}
-	return json.Unmarshal(text, out)
+	return json.Unmarshal(resp.Body, out)
 }
 
 // repeat sends a request until its outcome is known, and reports whether that took more than one attempt.
