@@ -105,19 +105,15 @@ type CancelledJob struct {
 }
 
 // appendCancelled appends the cancelled messages that a lease holds in one partition.
-func (svc *Service) appendCancelled(all []CancelledJob, at delivery.GroupPartition, lease queend.ID) []CancelledJob {
-	p := at.Partition
+func (svc *Service) appendCancelled(all []CancelledJob, part leasePart) []CancelledJob {
+	p := part.Partition
 	if !svc.state.HasCancels(p) {
 		return all
 	}
-	cur := p.Cursors.Find(at.Group.ID)
-	for from, end := range delivery.LeasedRanges(at, lease, svc.engine.Now()) {
-		for annotation := range svc.state.Cancels(p, at.Group, from, end) {
-			switch off := annotation.At.Offset; {
-			case cur.Jobs() != nil:
-				all = append(all, CancelledJob{p.JobHandle(off, []byte(annotation.TxnID)), annotation.TxnID})
-			case !cur.IsDone(off):
-				all = append(all, CancelledJob{p.UUID, annotation.TxnID})
+	for from, end := range delivery.LeasedRanges(part.GroupPartition, part.lease, svc.engine.Now()) {
+		for annotation := range svc.state.Cancels(p, part.Group, from, end) {
+			if off := annotation.At.Offset; !part.cursor.IsDone(off) {
+				all = append(all, CancelledJob{part.kind.partitionID(p, off, annotation.TxnID), annotation.TxnID})
 			}
 		}
 	}

@@ -14,16 +14,16 @@
 // The kind belongs to a cursor, not to a queue, because a queue can be switched while leases are live (P11). So a
 // request chooses for each partition, and then stays in the code of that kind:
 //
-//	chosen in              ordered                     parallel
-//	popClaim.prepare       orderedClaim                parallelClaim
-//	ackPlan.settleLease    ackPlan.settleOrdered       jobAck
-//	Service.Extend         extension.extendPartition   extension.extendJobs
-//	Service.Release        releasePartition            Service.releaseJobs
-//	Service.GiveBack       Service.giveBackPartition   Service.giveBackJobs
-//	Service.failSome       ackPlan.failBatch           ackPlan.failJobs
+//	to                           chosen in             ordered                 parallel
+//	claim                        popClaim.prepare      orderedClaim            parallelClaim
+//	ack                          ackPlan.settleLease   ackPlan.settleOrdered   jobAck
+//	ack in a transaction         transaction.settle    ackPlan.ackTogether     jobAck
+//	settle a receipt             receiptPlan.apply     the same                receiptPlan.applyToJob
+//	extend, release, time out    findPart              batchLease              jobLease
 //
-// A pop records its choice in candidate.jobs. The kinds share no interface, because a consumer that keeps up gets one
-// message from each partition, and would pay for the dynamic calls with each message.
+// A pop records its choice in candidate.jobs, and a lease in leasePart.kind. Pops and acks use no interface, because a
+// consumer that keeps up gets one message from each partition, and would pay for the dynamic calls with each message.
+// Code that only reads a cursor need not choose: state.Cursor and delivery.Position answer for both kinds.
 //
 // # Pops
 //
@@ -66,8 +66,9 @@
 //	repeatnack.go, workererrors.go     what a cursor remembers of a failure
 //	results.go, cancels.go             the results and outcomes of jobs, and those that are cancelled
 //	receipts.go                        completing the messages of a receive one by one
-//	joback.go, joblease.go             acking, extending and releasing single jobs
+//	joback.go, joblease.go             acking single jobs, and the lease on them
 //	lease.go, takeover.go              extending and releasing leases, and moving them after an election
+//	leasepart.go                       what a lease holds in one partition, of either kind
 //	runlimit.go, timeout.go            bounding a lease by maxRunSeconds, and failing its messages then
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers
 //	cycle.go, cycleack.go              the same for a stream processor

@@ -8,23 +8,22 @@ import (
 	"queend/internal/state"
 )
 
-// extendJobs extends a lease on its jobs in one partition, or on those that are named by their handles.
-func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, lease queend.ID) {
-	p := at.Partition
-	cur := p.Cursors.Find(at.Group.ID)
-	edit := state.EditJobs(p, at.Group, cur)
+// jobLease is the leaseKind of a cursor that delivers jobs.
+type jobLease struct{}
+
+// extend extends all jobs of the part, or those that are named by their handles.
+func (jobLease) extend(rec *state.Record, part leasePart, x *extension) {
+	p := part.Partition
+	edit := state.EditJobs(p, part.Group, part.cursor)
 	extend := func(span state.JobSpan) {
-		if until := x.extended(span.Until, jobLimit(p.Queue, &span.JobState), rec.Timestamp); until != span.Until {
+		if until := x.extended(span.Until, part.limit, rec.Timestamp); until != span.Until {
 			span.Until = until
 			edit.Put(span)
 		}
 	}
 	all := x.covers(p)
 	if all {
-		for span := range delivery.LeasedJobs(at, lease, rec.Timestamp) {
-			if rec.Timestamp >= jobLimit(p.Queue, &span.JobState) {
-				return // all jobs of a lease have the same limit
-			}
+		for span := range delivery.LeasedJobs(part.GroupPartition, part.lease, rec.Timestamp) {
 			extend(*span)
 			if x.only == nil {
 				x.renewed = append(x.renewed, slices.Repeat([]queend.ID{p.UUID}, int(span.Len()))...)
@@ -35,8 +34,8 @@ func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, le
 		x.renewed = append(x.renewed, p.UUID)
 	}
 	for off, handle := range x.handles[p.ID] {
-		job := cur.Job(off)
-		if !job.Holds(lease, rec.Timestamp) || rec.Timestamp >= jobLimit(p.Queue, &job) {
+		job := part.cursor.Job(off)
+		if !job.Holds(part.lease, rec.Timestamp) {
 			continue
 		}
 		x.renewed = append(x.renewed, handle)
@@ -47,21 +46,42 @@ func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, le
 	edit.AddTo(rec)
 }
 
-// releaseJobs lets a lease end now on its jobs in one partition, and returns their number.
-func (svc *Service) releaseJobs(rec *state.Record, at delivery.GroupPartition, lease queend.ID) (released int) {
-	edit := state.EditJobs(at.Partition, at.Group, at.Partition.Cursors.Find(at.Group.ID))
-	for span := range delivery.LeasedJobs(at, lease, rec.Timestamp) {
+func (jobLease) release(rec *state.Record, part leasePart, d *delivery.Dispatcher) (released int) {
+	edit := state.EditJobs(part.Partition, part.Group, part.cursor)
+	for span := range delivery.LeasedJobs(part.GroupPartition, part.lease, rec.Timestamp) {
 		next := *span
 		next.Until = rec.Timestamp
-		if o := &at.Partition.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
+		if o := &part.Partition.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
 			next.Uncount(o)
 		}
 		edit.Put(next)
 		released += int(span.Len())
 	}
-	svc.delivery.NoteCutShort(lease, rec.Timestamp)
+	d.NoteCutShort(part.lease, rec.Timestamp)
 	edit.AddTo(rec)
 	return released
+}
+
+// fail fails up to timeoutStep jobs.
+func (jobLease) fail(a *ackPlan, target *ackTarget, lease queend.ID, from queend.Offset) queend.Offset {
+	x, left := &jobAck{ackPlan: a, target: target}, timeoutStep
+	for span := range delivery.LeasedJobs(target.GroupPartition, lease, a.rec.Timestamp) {
+		for at := max(span.First, from); at <= span.Last; at++ {
+			if left == 0 {
+				return at
+			}
+			left--
+			v := &verdict{at: at, signal: Failed, text: timedOut, delay: -1}
+			result := x.settle(v)
+			x.keepEnd(v, &AckItem{Error: timedOut}, &result)
+			target.count(Failed, &result)
+		}
+	}
+	return queend.NoOffset
+}
+
+func (jobLease) partitionID(p *state.Partition, off queend.Offset, txnID string) queend.ID {
+	return p.JobHandle(off, []byte(txnID))
 }
 
 // giveBackJobs restores the claimed jobs that still have the lease.

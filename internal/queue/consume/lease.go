@@ -3,11 +3,9 @@ package consume
 import (
 	"cmp"
 	"context"
-	"iter"
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
 
@@ -28,13 +26,11 @@ func (svc *Service) Extend(
 	var lsn queend.LSN
 	svc.engine.Locked(func() {
 		rec := svc.engine.Begin()
-		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
-			if cur.Jobs() != nil {
-				x.extendJobs(rec, at, id)
-			} else {
-				x.extendPartition(rec, at.Partition, cur)
+		for part := range svc.liveParts(rec.Timestamp, tenant, id) {
+			if rec.Timestamp < part.limit {
+				part.kind.extend(rec, part, x)
 			}
-			cancelled = svc.appendCancelled(cancelled, at, id)
+			cancelled = svc.appendCancelled(cancelled, part)
 		}
 		lsn = svc.engine.CommitWithTime(rec)
 	})
@@ -85,19 +81,6 @@ func (x *extension) extended(until, limit, now int64) int64 {
 	return outlast(until, limit)
 }
 
-func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
-	limit := batchLimit(p.Queue, cur)
-	if !x.covers(p) || rec.Timestamp >= limit {
-		return
-	}
-	if until := x.extended(cur.Inflight.LeaseUntil, limit, rec.Timestamp); until != cur.Inflight.LeaseUntil {
-		next := cur.Clone()
-		next.Inflight.LeaseUntil = until
-		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
-	}
-	x.renewed = append(x.renewed, p.UUID)
-}
-
 // awaitLease is Await for a record that has extended leases, of which the first ends at earliest (CL16).
 func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int64) error {
 	err := svc.engine.Await(ctx, lsn)
@@ -112,56 +95,23 @@ func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int
 func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
 	svc.engine.Locked(func() {
-		rec, id := svc.engine.Begin(), parseLease(lease)
-		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
-			if cur.Jobs() != nil {
-				released += svc.releaseJobs(rec, at, id)
-			} else {
-				releasePartition(rec, at.Partition, cur)
-				released++
-			}
+		rec := svc.engine.Begin()
+		for part := range svc.liveParts(rec.Timestamp, tenant, parseLease(lease)) {
+			released += part.kind.release(rec, part, svc.delivery)
 		}
 		lsn = svc.engine.CommitWithTime(rec)
 	})
 	return released, svc.engine.Await(ctx, lsn)
 }
 
-// releasePartition ends the lease of an ordered cursor.
-func releasePartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
-	next := cur.Clone()
-	next.Inflight.Release()
-	if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
-		next.Inflight.Uncount(o)
-	}
-	next.Normalize()
-	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
-}
-
 // LeasedQueues returns the queue of each partition on which a lease is live.
 func (svc *Service) LeasedQueues(tenant queend.ID, lease string) (names []string) {
 	svc.engine.Locked(func() {
-		for at := range svc.liveCursors(svc.engine.Now(), tenant, parseLease(lease)) {
-			names = append(names, at.Partition.Queue.Name)
+		for part := range svc.liveParts(svc.engine.Now(), tenant, parseLease(lease)) {
+			names = append(names, part.Partition.Queue.Name)
 		}
 	})
 	return names
-}
-
-// liveCursors yields each cursor on which a lease is live, or holds a job.
-func (svc *Service) liveCursors(now int64, tenant, lease queend.ID) iter.Seq2[delivery.GroupPartition, *state.Cursor] {
-	return func(yield func(delivery.GroupPartition, *state.Cursor) bool) {
-		for _, at := range svc.delivery.LeasedBy(lease) {
-			cur := at.Partition.Cursors.Find(at.Group.ID)
-			live := cur.Leased(now) && cur.Inflight.Lease == lease
-			for range delivery.LeasedJobs(at, lease, now) {
-				live = true
-				break
-			}
-			if live && at.Partition.Queue.Tenant == tenant && !yield(at, cur) {
-				return
-			}
-		}
-	}
 }
 
 // GiveBack undoes a pop whose response could not be written (R11). No worker has the messages, so

@@ -140,10 +140,10 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 		return ready, nil
 	}
 	a.end = rec.Timestamp + p.claim.leaseLength(q)
-	for at, cur := range p.svc.liveCursors(rec.Timestamp, q.Tenant, a.lease) {
-		next := cur.Clone()
+	for part := range p.svc.liveParts(rec.Timestamp, q.Tenant, a.lease) {
+		next := part.cursor.Clone()
 		next.Inflight.LeaseUntil = a.end
-		rec.Add(&state.CursorSet{Partition: at.Partition.ID, Cursor: *next})
+		rec.Add(&state.CursorSet{Partition: part.Partition.ID, Cursor: *next})
 	}
 	a.addTo(rec, s)
 	p.lsn = p.svc.engine.Commit(rec)

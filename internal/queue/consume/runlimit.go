@@ -20,23 +20,6 @@ func runLimit(q *state.Queue, claimed int64) int64 {
 	return claimed + q.Options.MaxRunSeconds*state.Second
 }
 
-// jobLimit is runLimit for a leased job. The visibility timeout of a receive has no limit, because clients of SQS use
-// it as a retry delay.
-func jobLimit(q *state.Queue, job *state.JobState) int64 {
-	if job.Received {
-		return state.Never
-	}
-	return runLimit(q, job.Claimed)
-}
-
-// batchLimit is jobLimit for an ordered cursor with a lease.
-func batchLimit(q *state.Queue, cur *state.Cursor) int64 {
-	if received := cur.Marks().ReceivedFrom(0); len(received) > 0 && received[0].Early != state.Never {
-		return state.Never
-	}
-	return runLimit(q, cur.Inflight.Claimed)
-}
-
 // outlast returns the end to store for a lease.
 func outlast(until, limit int64) int64 {
 	if until < limit {

@@ -7,7 +7,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/sched"
 )
@@ -53,17 +52,11 @@ func (t *timeouts) QueueChanged(q *state.Queue) {
 	}
 }
 
-// heldBy is the part of a lease that is in one partition.
-type heldBy struct {
-	delivery.GroupPartition
-	lease queend.ID
-}
-
 // TimeOut fails the messages of the leases that have reached their limits, as their workers' acks would.
 func (svc *Service) TimeOut() {
-	var overdue []heldBy
+	var overdue []leasePart
 	svc.engine.LockedFor(engine.TaskTimeouts, func() { overdue = svc.findOverdue() })
-	slices.SortFunc(overdue, func(a, b heldBy) int { // a simulation needs a fixed order
+	slices.SortFunc(overdue, func(a, b leasePart) int { // a simulation needs a fixed order
 		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), slices.Compare(a.lease[:], b.lease[:]))
 	})
 	for _, held := range overdue {
@@ -79,7 +72,7 @@ func (svc *Service) TimeOut() {
 }
 
 // findOverdue walks over the leases if one may have reached its limit. It releases the lock now and then.
-func (svc *Service) findOverdue() (overdue []heldBy) {
+func (svc *Service) findOverdue() (overdue []leasePart) {
 	if !svc.engine.Plans() || svc.engine.Now() < svc.Timeouts.due {
 		return nil
 	}
@@ -90,11 +83,10 @@ func (svc *Service) findOverdue() (overdue []heldBy) {
 	next, seen := state.Never, int64(0)
 	for lease, all := range svc.delivery.Leases() {
 		for _, at := range all {
-			held := heldBy{at, lease}
-			if limit := held.limit(svc.engine.Now()); limit <= svc.engine.Now() {
-				overdue = append(overdue, held)
+			if part, _ := findPart(at, lease, svc.engine.Now()); part.limit <= svc.engine.Now() {
+				overdue = append(overdue, part)
 			} else {
-				next = min(next, limit)
+				next = min(next, part.limit)
 			}
 		}
 		seen++
@@ -115,22 +107,8 @@ func (svc *Service) limitsSomeQueue() bool {
 	return false
 }
 
-// limit returns state.Never if the lease has none, or is not live.
-func (h heldBy) limit(now int64) int64 {
-	q, cur := h.Partition.Queue, h.Partition.Cursors.Find(h.Group.ID)
-	if cur.Leased(now) && cur.Inflight.Lease == h.lease {
-		return batchLimit(q, cur)
-	}
-	if cur.Jobs() != nil {
-		for span := range delivery.LeasedJobs(h.GroupPartition, h.lease, now) {
-			return jobLimit(q, &span.JobState)
-		}
-	}
-	return state.Never
-}
-
 // failSome commits the failures of an overdue lease from an offset on. It returns where to go on, or NoOffset.
-func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offset, err error) {
+func (svc *Service) failSome(held leasePart, from queend.Offset) (next queend.Offset, err error) {
 	a := svc.newAckPlan(held.Partition.Queue.Tenant, "")
 	defer a.release()
 	a.waitUntil(svc.engine.Tasks.Context)
@@ -138,15 +116,12 @@ func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offse
 		a.begin()
 		next = queend.NoOffset
 		exists := held.Partition.Listed && svc.state.Groups[held.Group.ID] == held.Group
-		if !exists || held.limit(a.rec.Timestamp) > a.rec.Timestamp {
+		part, _ := findPart(held.GroupPartition, held.lease, a.rec.Timestamp) // it may have changed since the walk
+		if !exists || part.limit > a.rec.Timestamp {
 			return true
 		}
-		switch target, found := a.target(held.Partition, held.Group.Name); {
-		case !found:
-		case target.cursor.Jobs() != nil:
-			next = a.failJobs(target, held.lease, from)
-		default:
-			a.failBatch(target)
+		if target, found := a.target(part.Partition, part.Group.Name); found {
+			next = part.kind.fail(a, target, part.lease, from)
 		}
 		if a.ready {
 			svc.delivery.NoteLapsed(held.lease)
@@ -155,33 +130,4 @@ func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offse
 		return a.ready
 	}, a.load)
 	return next, err
-}
-
-// failJobs plans the next step of failSome for jobs.
-func (a *ackPlan) failJobs(target *ackTarget, lease queend.ID, from queend.Offset) (next queend.Offset) {
-	x, left := &jobAck{ackPlan: a, target: target}, timeoutStep
-	for span := range delivery.LeasedJobs(target.GroupPartition, lease, a.rec.Timestamp) {
-		for at := max(span.First, from); at <= span.Last; at++ {
-			if left == 0 {
-				return at
-			}
-			left--
-			v := &verdict{at: at, signal: Failed, text: timedOut, delay: -1}
-			result := x.settle(v)
-			x.keepEnd(v, &AckItem{Error: timedOut}, &result)
-			target.count(Failed, &result)
-		}
-	}
-	return queend.NoOffset
-}
-
-// failBatch plans the failure of the message that the worker of an ordered batch is at. The others are delivered again
-// without a charge.
-func (a *ackPlan) failBatch(target *ackTarget) {
-	cur := target.cursor
-	at := cur.Marks().Next(max(cur.Committed+1, cur.Inflight.AttemptStart, target.delivered()))
-	if at <= cur.Inflight.BatchEnd {
-		item := &AckItem{Signal: Failed, Error: timedOut, DelayMS: -1}
-		a.ackTogether(target, true, []ackEntry{{item: item, ownsLease: true, at: &at}})
-	}
 }
