@@ -12,9 +12,6 @@ func Discard(rec *state.Record, p *state.Partition, start queend.Offset, endLeas
 	discardJobs(rec, p, start, endLeases)
 	rec.Add(&state.LogStart{Partition: p.ID, Start: start})
 	for cur := range p.Cursors.All() {
-		if cur.Jobs() != nil {
-			continue
-		}
 		purged := endLeases && cur.Inflight.SpanEnd() < start
 		if cur.Leased(rec.Timestamp) && !purged && !cur.HidesOnlyBefore(start) {
 			continue
@@ -33,8 +30,6 @@ func discardJobs(rec *state.Record, p *state.Partition, start queend.Offset, end
 	}
 	running := func(span *state.JobSpan) bool { return !endLeases && !span.Received && span.Leased(rec.Timestamp) }
 	for cur := range p.Cursors.All() {
-		if cur.Jobs() != nil {
-			state.DiscardJobs(rec, p, cur, from, start, running)
-		}
+		state.DiscardJobs(rec, p, cur, from, start, running)
 	}
 }

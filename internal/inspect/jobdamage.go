@@ -38,10 +38,10 @@ func (d jobDamage) explains(span *state.JobSpan) bool {
 }
 
 // passesDamage reports whether jobs are ready although their partition is damaged.
-func (j *jobStanding) passesDamage() bool { return j != nil && j.damage.jobs > 0 && j.Ready > 0 }
+func (j *jobStanding) passesDamage() bool { return j.damage.jobs > 0 && j.Ready > 0 }
 
 func (v *survey) addDamagedJobs(s *standing) {
-	d, head := s.jobs.damage, s.jobs.next
+	d, head := s.jobs.damage, s.next
 	if d.jobs > 0 {
 		head = d.first
 	}

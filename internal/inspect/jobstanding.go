@@ -20,10 +20,9 @@ type jobStanding struct {
 	behind             int64 // the messages that wait for the open jobs after a switch back
 	damage             jobDamage
 
-	next    queend.Offset // the job that has waited longest for a worker
-	since   int64         // since when, or when the first early job will be ready
-	delay   int64         // of the queue's options
-	changes int64         // when the counts may change without an event
+	since   int64 // since when the next job has waited for a worker, or when the first early job will be ready
+	delay   int64 // of the queue's options
+	changes int64 // when the counts may change without an event
 
 	// The examples may be nil. All but the first are chosen among sampledSpans.
 	running *state.JobSpan // under the oldest lease
@@ -49,7 +48,7 @@ func (svc *Service) judgeJobs(
 	j.Ready, j.Delayed = j.Ready-j.early, j.Delayed+j.early
 	j.behind, j.damage = pos.BehindJobs(g, p), damageOf(pos, g, p)
 	var exact bool
-	j.next, j.since, exact = pos.LongestWaiting(lookup, g, p)
+	s.next, j.since, exact = pos.LongestWaiting(lookup, g, p)
 	if j.Ready > 0 {
 		j.since = min(j.since, j.changes, now)
 	}
@@ -58,7 +57,10 @@ func (svc *Service) judgeJobs(
 	}
 	svc.sampleJobs(g, p, sampledSpans, func(span *state.JobSpan) { j.consider(span, now) })
 	s.jobs = j
-	s.state, s.until = svc.pendingState(s, g, pos, now)
+	s.state, s.until = svc.stoppedState(g, s.damaged && !j.passesDamage(), now)
+	if s.state == "" {
+		s.state, s.until = svc.jobState(s, g, now)
+	}
 	if j.early > 0 || s.state == ConcurrencyLimited || s.state == Isolated {
 		j.changes = min(j.changes, now+state.Second)
 	}
@@ -142,7 +144,7 @@ func (v *survey) addJobs(s *standing, now int64) {
 		v.oldest = min(v.oldest, s.oldest)
 	}
 	if j.early > 0 {
-		v.addState(s.part(j.early, j.next, j.earlyState, min(max(j.since, now+state.Second), now+j.delay)), now)
+		v.addState(s.part(j.early, s.next, j.earlyState, min(max(j.since, now+state.Second), now+j.delay)), now)
 	}
 	sum.addExamples(s)
 	if s.damaged {
@@ -151,7 +153,7 @@ func (v *survey) addJobs(s *standing, now int64) {
 	if j.Ready == 0 || s.state == Leased || s.state == RetryDelay {
 		return
 	}
-	ready := s.part(j.Ready, j.next, s.state, s.until)
+	ready := s.part(j.Ready, s.next, s.state, s.until)
 	ready.limits.Share = 0
 	v.addState(ready, now)
 	sum.since = min(sum.since, j.since)

@@ -94,7 +94,7 @@ func (svc *Queries) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		if !ready {
 			return false
 		}
-		since, ready := s.waitsSince(lookup, p, svc.engine.Now())
+		since, ready := s.WaitsSince(lookup, s.group, p, svc.engine.Now())
 		if !ready {
 			return false
 		}
@@ -135,18 +135,6 @@ func (svc *Queries) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		row.Where, row.Conditions = filter.String(), filter.Canonical()
 	}
 	return row, err
-}
-
-func (s *progress) waitsSince(lookup *store.IDLookup, p *state.Partition, now int64) (since int64, ready bool) {
-	switch {
-	case s.pending == 0, s.Cursor.Leased(now) && s.Leased(s.group, p, now) >= s.pending:
-		return state.Never, true
-	case s.Cursor.Jobs() == nil:
-		since, _ = p.TimestampBounds(s.Next)
-		return since, true
-	}
-	_, since, ready = s.LongestWaiting(lookup, s.group, p)
-	return since, ready
 }
 
 // oldestSearch finds the timestamp of a group's oldest pending message. The last timestamps of a

@@ -40,7 +40,7 @@ func (svc *Queries) groupsOf(lookup *store.IDLookup, p *state.Partition, letters
 		if !ready {
 			return false
 		}
-		one := GroupStanding{Group: name, Consumed: s.isDone(off), Status: queueModeStatus(&s, off, now)}
+		one := GroupStanding{Group: name, Consumed: s.IsDone(off), Status: queueModeStatus(&s, off, now)}
 		one.LeaseExpires = s.leaseEnd(off, now)
 		switch id, isDead := dead[name]; {
 		case p.Reservations().Next(name, off) != off:

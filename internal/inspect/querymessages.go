@@ -161,7 +161,7 @@ func (svc *Queries) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 			full.QueueStatus = queueModeStatus(&s, m.Offset, v.now)
 		default:
 			full.TotalGroups++
-			if s.isDone(m.Offset) {
+			if s.IsDone(m.Offset) {
 				full.ConsumedBy++
 			}
 		}
@@ -173,7 +173,7 @@ func (svc *Queries) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 
 func queueModeStatus(s *progress, off queend.Offset, now int64) MessageStatus {
 	switch {
-	case s.isDone(off):
+	case s.IsDone(off):
 		return StatusCompleted
 	case s.leaseEnd(off, now) != nil:
 		return StatusProcessing

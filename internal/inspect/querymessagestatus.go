@@ -42,7 +42,7 @@ func (svc *Queries) statusOf(lookup *store.IDLookup, p *state.Partition, only st
 		}
 		s, ok := progressOf(lookup, g, p, v.now)
 		ready = ready && ok
-		if s.held.size() > 0 || s.Cursor.Jobs() != nil {
+		if s.Cursor.HasOutstanding() {
 			v.leased = append(v.leased, s)
 		}
 		if only != "" || queueMode == nil || !queueMode.Popped || g == queueMode {
@@ -72,7 +72,7 @@ func (v *statusView) isDead(off queend.Offset) bool {
 }
 
 func (v *statusView) isDone(off queend.Offset) bool {
-	return len(v.deciding) > 0 && !slices.ContainsFunc(v.deciding, func(s progress) bool { return !s.isDone(off) })
+	return len(v.deciding) > 0 && !slices.ContainsFunc(v.deciding, func(s progress) bool { return !s.IsDone(off) })
 }
 
 // leaseEnd returns the end of a live lease on off, preferring the default group's, or nil.

@@ -42,20 +42,12 @@ func (s *progress) consumed(p *state.Partition) int64 {
 	return int64(max(min(s.Untouched(), p.End)-p.First, 0)) - s.Cursor.Jobs().Count(p.First, p.End)
 }
 
-// isDone reports whether the group will not get a message again.
-func (s *progress) isDone(off queend.Offset) bool {
-	if s.Cursor.Jobs() != nil {
-		return s.Cursor.IsDone(off)
-	}
-	return off < s.Next || s.Cursor.Marks().IsDone(off)
-}
-
 // leaseEnd returns the end of the group's live lease on a message, or nil.
 func (s *progress) leaseEnd(off queend.Offset, now int64) *int64 {
 	if job := s.Cursor.Jobs().At(off); job != nil && job.Leased(now) {
 		return new(job.Until)
 	}
-	if s.held.contains(off) && !s.isDone(off) {
+	if s.held.contains(off) && !s.IsDone(off) {
 		return new(s.Cursor.Inflight.LeaseUntil)
 	}
 	return nil

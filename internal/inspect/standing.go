@@ -39,6 +39,7 @@ type standing struct {
 	partition *state.Partition
 	cursor    *state.Cursor // nil if the position is implied
 	head      queend.Offset // the first message that is not done
+	next      queend.Offset // the message that a pop would read first, if lag > 0
 	lag       int64
 	oldest    int64 // timestamp of the head if lag > 0; an estimate unless exact is set
 	exact     bool
@@ -123,17 +124,15 @@ func (s *standing) stuckOnFailure(now int64) bool {
 	return !moving || s.longRetry(now)
 }
 
-// blocked reports whether something is wrong with the head, so that the messages behind it wait.
+// blocked reports whether something is wrong with the head, so that the messages behind it wait. Only storage can block
+// jobs, whose cursor has no lease, retries or attempts of its own.
 func (s *standing) blocked(now int64) bool {
-	if s.jobs != nil {
-		return s.damaged || s.state == Unavailable
-	}
 	return s.damaged || s.state == Unavailable || s.stuckOnFailure(now) || s.unsettled() || s.stuckOnLease(now)
 }
 
 // stuckOnLease reports whether messages wait behind a lease under which the cursor has been still for too long.
 func (s *standing) stuckOnLease(now int64) bool {
-	return s.state == Leased && !s.running && now-s.stillSince() >= blockedLease
+	return s.state == Leased && s.cursor.HasLease() && !s.running && now-s.stillSince() >= blockedLease
 }
 
 // lastingFrom returns when the lease will have outlasted the queue's leaseTime. Until then, a message that keeps
@@ -167,14 +166,7 @@ func (svc *Service) judge(
 	if s.lag > 0 && s.cursor.Parallel(p) {
 		sure = svc.judgeJobs(s, lookup, g, pos, now, began) && sure
 	} else if s.lag > 0 {
-		s.move = delivery.Of(g).Moves[p.ID]
-		if s.inflight().Retry > 0 && pos.Redelivers() {
-			s.failing, s.failures = true, s.inflight().Retry
-			if f := svc.delivery.LastFailure(p, g); f != nil {
-				s.failing, s.failures = f.Offset >= s.head && !s.cursor.Marks().IsDone(f.Offset), f.Count
-			}
-		}
-		s.state, s.until = svc.pendingState(s, g, pos, now)
+		svc.judgeOrdered(s, g, pos, now)
 	}
 	if s.cursor.Leased(now) {
 		s.state, s.until = Leased, s.cursor.Inflight.LeaseUntil
@@ -182,36 +174,49 @@ func (svc *Service) judge(
 		s.lasting = s.running && now >= s.lastingFrom()
 	}
 	s.applyLimits(g, now)
-	if s.state == Ready && svc.store.Objects.Unavailable(p, nextRead(s, g)) {
+	if s.state == Ready && svc.store.Objects.Unavailable(p, s.next) {
 		s.state = Unavailable
 	}
 	s.applyPriorities(g, now)
 	return sure
 }
 
-// nextRead returns the message that a pop would read first. A conflating group gets only the newest.
-func nextRead(s *standing, g *state.Group) queend.Offset {
-	if s.jobs != nil {
-		return s.jobs.next
+// judgeOrdered is judge for an ordered cursor with a lag, disregarding its lease.
+func (svc *Service) judgeOrdered(s *standing, g *state.Group, pos delivery.Position, now int64) {
+	p := s.partition
+	s.next, s.move = s.head, delivery.Of(g).Moves[p.ID]
+	if g.Conflation { // it gets only the newest message
+		s.next = p.End - 1
 	}
-	if g.Conflation {
-		return s.partition.End - 1
+	if s.inflight().Retry > 0 && pos.Redelivers() {
+		s.failing, s.failures = true, s.inflight().Retry
+		if f := svc.delivery.LastFailure(p, g); f != nil {
+			s.failing, s.failures = f.Offset >= s.head && !s.cursor.Marks().IsDone(f.Offset), f.Count
+		}
 	}
-	return s.head
+	s.state, s.until = svc.stoppedState(g, s.damaged, now)
+	if s.state == "" {
+		s.state, s.until = svc.orderedState(s, g, pos, now)
+	}
 }
 
-// pendingState returns the state of a partition with a backlog, disregarding a lease.
-func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Position, now int64) (_ PartitionState, until int64) {
+// stoppedState returns the state of a partition from which nothing can be delivered, or else "".
+func (svc *Service) stoppedState(g *state.Group, unreadable bool, now int64) (_ PartitionState, until int64) {
 	switch {
-	case s.damaged && !s.jobs.passesDamage():
+	case unreadable:
 		return Damaged, 0
 	case svc.state.PopMaintenance:
 		return Paused, 0
 	case g.Paused(now):
 		return Paused, pauseEnd(g)
-	case s.jobs != nil:
-		return svc.jobState(s, g, now)
 	}
+	return "", 0
+}
+
+// orderedState is the state of the head.
+func (svc *Service) orderedState(
+	s *standing, g *state.Group, pos delivery.Position, now int64,
+) (_ PartitionState, until int64) {
 	due := svc.delivery.VisibleAt(s.partition, pos, s.oldest, true)
 	isolated := pos.IsolatedUntil(g, s.partition)
 	switch delay := g.Queue.Options.DelayedProcessing * state.Second; {

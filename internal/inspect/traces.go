@@ -169,8 +169,8 @@ func (svc *Telemetry) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	if g := p.Queue.Groups[tr.Group]; g != nil {
 		if cur := p.Cursors.Find(g.ID); cur.Leased(svc.engine.Now()) {
 			tr.Worker = cur.Inflight.Lease.String()
-		} else if at, is := state.SplitHandle(id); is && cur.Jobs() != nil {
-			if job := cur.Job(at.Offset); job.Leased(svc.engine.Now()) {
+		} else if at, is := state.SplitHandle(id); is {
+			if job := cur.Jobs().At(at.Offset); job != nil && job.Leased(svc.engine.Now()) {
 				tr.Worker = job.Lease.String()
 			}
 		}

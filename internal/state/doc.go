@@ -43,6 +43,7 @@
 // # Where to start
 //
 //   - How offsets go on after an idle partition: State.FirstOffset in firstoffset.go.
+//   - What a cursor knows of a message, under either kind of delivery: cursorkind.go.
 //   - How a cursor passes messages without an ack: Cursor.Passed in cursormove.go.
 //   - How a dormant partition is packed: State.Pack in packing.go, and Partition.Settle in finished.go takes it out
 //     of the counts' walks.

@@ -106,7 +106,7 @@ func (g *Group) startsAfter(p *Partition) bool { return g.SeedFor(p) > max(p.Cre
 
 // finished reports whether the cursor is at the end of its partition, without a lease or open jobs.
 func (c *Cursor) finished(p *Partition) bool {
-	return c.Committed >= p.End-1 && !c.HasLease() && c.Jobs() == nil
+	return c.Committed >= p.End-1 && !c.HasOutstanding()
 }
 
 // addToSums adds a finished partition to the sums, or with a sign of -1 takes it out.

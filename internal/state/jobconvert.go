@@ -7,21 +7,6 @@ import (
 	"queend"
 )
 
-// Unconverted reports whether a cursor, which may be nil, still has the state of ordered delivery although its
-// partition holds jobs (P11). Until ConvertToJobs, acks treat it as ordered, and pops claim nothing from it.
-func (c *Cursor) Unconverted(p *Partition) bool {
-	return c != nil && c.Inflight != nil && c.Inflight.Jobs == nil && p.HoldsJobs()
-}
-
-// Parallel reports whether a cursor, which may be nil, delivers jobs. After a switch back to ordered delivery it does
-// so until its open jobs are done.
-func (c *Cursor) Parallel(p *Partition) bool {
-	if c != nil && c.Inflight != nil {
-		return c.Inflight.Jobs != nil
-	}
-	return p.HoldsJobs()
-}
-
 // ConvertToJobs adds the events that give each message of an unconverted cursor its own lease, delay and counts.
 func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
 	if !cur.Leased(rec.Timestamp) { // the first job must not inherit the retry of a removed message (R9)
@@ -48,36 +33,6 @@ func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
 		}
 	}
 	edit.AddTo(rec)
-}
-
-// Standing returns what a cursor, which may be nil, knows of a message that is not done. isHead is as for asJob.
-func (c *Cursor) Standing(off queend.Offset, isHead bool, o *Options) JobState {
-	switch {
-	case c == nil || c.Inflight == nil:
-		return JobState{}
-	case c.Inflight.Jobs != nil:
-		return c.Job(off)
-	}
-	return c.asJob(off, isHead, o)
-}
-
-// TriedEnd returns an offset from which on no message has a Standing, other than the first pending one.
-func (c *Cursor) TriedEnd() queend.Offset {
-	f := c.InflightOrZero()
-	if f.Jobs != nil {
-		return f.Jobs.Next
-	}
-	last := f.SpanEnd()
-	if f.Retry > 0 {
-		last = max(last, f.RetryFor)
-	}
-	for _, r := range f.Marks.ReceivedFrom(0) {
-		last = max(last, r.Offset)
-	}
-	for _, failed := range f.Failures.list() {
-		last = max(last, failed.Offset)
-	}
-	return last + 1
 }
 
 // asJob returns what an ordered cursor knows of one message. The retry count and the delay of a partition go to the

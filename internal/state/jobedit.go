@@ -18,10 +18,7 @@ type JobEdit struct {
 
 // EditJobs begins an edit of a stored or implied cursor, which must have no state of ordered delivery.
 func EditJobs(p *Partition, g *Group, cur *Cursor) *JobEdit {
-	event := JobsSet{Partition: p.ID, Group: g.ID, Next: cur.Committed + 1, LastDelivery: cur.LastDelivery}
-	if t := cur.Jobs(); t != nil {
-		event.Next = t.Next
-	}
+	event := JobsSet{Partition: p.ID, Group: g.ID, Next: cur.Untouched(), LastDelivery: cur.LastDelivery}
 	return &JobEdit{p, g, event}
 }
 
@@ -88,10 +85,13 @@ func appendSpan(all []JobSpan, span *JobSpan) []JobSpan {
 	return append(all, *span)
 }
 
-// DiscardJobs adds the event that finishes a cursor's jobs before an offset, except for the spans that keep accepts.
-// It leaves the spans before from alone.
+// DiscardJobs adds the event that finishes a cursor's open jobs in [from, end), if it has any, except for the spans
+// that keep accepts.
 func DiscardJobs(rec *Record, p *Partition, cur *Cursor, from, end queend.Offset, keep func(*JobSpan) bool) {
 	t := cur.Jobs()
+	if t == nil {
+		return
+	}
 	from, end = max(from, cur.Committed+1), min(end, t.Next)
 	edit := EditJobs(p, &Group{ID: cur.Group}, cur) // it overtakes no new job, so it needs no name
 	whole := from == cur.Committed+1 && end == t.Next

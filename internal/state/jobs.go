@@ -175,9 +175,7 @@ func (t *Jobs) BytesFrom(from queend.Offset) int64 {
 // RemovalStep returns how far one hold of the lock may move the first retained offset towards start.
 func (p *Partition) RemovalStep(start queend.Offset) queend.Offset {
 	for cur := range p.Cursors.All() {
-		if t := cur.Jobs(); t != nil {
-			start = t.StepEnd(p.Start, start)
-		}
+		start = cur.Jobs().StepEnd(p.Start, start)
 	}
 	return start
 }

@@ -40,14 +40,6 @@ type Received struct {
 // Marks returns the marks of a cursor, which may be nil.
 func (c *Cursor) Marks() *Marks { return c.InflightOrZero().Marks }
 
-// IsDone reports whether the group has completed a message, in order or not.
-func (c *Cursor) IsDone(off queend.Offset) bool {
-	if c.Jobs() != nil {
-		return c.Job(off).Done
-	}
-	return off <= c.Committed || c.Marks().IsDone(off)
-}
-
 // DoneFrom returns the ranges that end at or after an offset.
 func (m *Marks) DoneFrom(off queend.Offset) []DoneRange {
 	if m == nil {

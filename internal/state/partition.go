@@ -145,12 +145,10 @@ func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 		if cur.Leased(now) {
 			low, until = min(low, max(cur.Committed+1, cur.Inflight.AttemptStart)), min(until, cur.Inflight.LeaseUntil)
 		}
-		if t := cur.Jobs(); t != nil {
-			for span := range t.Overlapping(0, p.Start) { // the ids of retained jobs can be read anyway
-				if span.Leased(now) {
-					low, until = min(low, span.First), min(until, span.Until)
-					break
-				}
+		for span := range cur.Jobs().Overlapping(0, p.Start) { // the ids of retained jobs can be read anyway
+			if span.Leased(now) {
+				low, until = min(low, span.First), min(until, span.Until)
+				break
 			}
 		}
 	}

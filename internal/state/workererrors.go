@@ -24,22 +24,6 @@ type WorkerError struct {
 	Text  string        `dump:"text"` // may be encrypted
 }
 
-// LastError returns the stored text of a message's last error, or "". The cursor may be nil.
-func (c *Cursor) LastError(off queend.Offset) string {
-	if c.Jobs() != nil {
-		return c.Job(off).Error.String()
-	}
-	if c == nil || c.Inflight == nil || c.Inflight.Errors == nil {
-		return ""
-	}
-	for _, e := range c.Inflight.Errors.List {
-		if e.First <= off && off <= e.Last {
-			return e.Text
-		}
-	}
-	return ""
-}
-
 // With returns the errors after newer ones were added. If they are too many, the oldest are left out.
 func (w *WorkerErrors) With(newer []WorkerError) *WorkerErrors {
 	if len(newer) == 0 {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math"
 	"slices"
 
 	"queend"
@@ -54,10 +53,11 @@ func (svc *Service) Completions(
 		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
 			g := p.Queue.Groups[name]
 			pos, exact := delivery.PositionOf(lookup, g, p)
-			one := GroupCompletions{Name: name, Next: pos.Next, Done: pos.Cursor.Marks().DoneFrom(pos.Next)}
-			if jobs := pos.Cursor.Jobs(); jobs != nil {
-				one.Done = out.doneJobs(jobs, max(from, pos.Next), 1+maxExportedSpans/len(p.Queue.Groups))
+			done, more := pos.DoneRanges(from, 1+maxExportedSpans/len(p.Queue.Groups))
+			if more != 0 {
+				out.More = min(more, cmp.Or(out.More, more))
 			}
+			one := GroupCompletions{Name: name, Next: pos.Next, Done: done}
 			if g.Mode == "new" && !g.Conflation {
 				last, known := store.ImpliedOffset(g, p, lookup)
 				one.Joined, exact = min(last+1, pos.Next), exact && known
@@ -87,25 +87,6 @@ func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend
 		}
 		c.Cancelled, at = append(c.Cancelled, annotation.AnnotationKey), annotation.At
 	}
-}
-
-// doneJobs returns the finished jobs from an offset on. If it stops after the most spans, it lowers More.
-func (c *Completions) doneJobs(jobs *state.Jobs, from queend.Offset, most int) (done []state.DoneRange) {
-	for span := range jobs.Overlapping(from, jobs.Next) {
-		if from < span.First {
-			done = append(done, state.DoneRange{First: from, Last: span.First - 1})
-		}
-		from = span.Last + 1
-		most--
-		if most == 0 {
-			c.More = min(from, cmp.Or(c.More, math.MaxInt64))
-			return done
-		}
-	}
-	if from < jobs.Next {
-		done = append(done, state.DoneRange{First: from, Last: jobs.Next - 1})
-	}
-	return done
 }
 
 // pauses returns Completions.Pauses for a queue, which may be nil. The caller holds the lock.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -67,7 +66,7 @@ func (x *cursorChange) complete(from, end queend.Offset) {
 
 // after returns the changed cursor.
 func (x *cursorChange) after(now int64) *state.Cursor {
-	cur := cmp.Or(x.before.Cursor, &state.Cursor{Group: x.group.ID, Committed: x.before.Committed}).Clone()
+	cur := x.before.CursorFor(x.group).Clone()
 	if len(x.done) > 0 {
 		if x.before.Cursor == nil {
 			cur.LastDelivery = now // it has consumed something, and is not listed as dead

@@ -25,12 +25,12 @@ type jobSeek struct {
 
 // noteJobs leaves a partition to finishJobs if the target is among its open jobs, and reports whether it is.
 func (s *seeker) noteJobs(g *state.Group, p *state.Partition, pos delivery.Position, target queend.Offset) bool {
-	t := pos.Cursor.Jobs()
-	if t == nil || target < pos.Next || target >= t.Next {
+	end := pos.Untouched()
+	if target < pos.Next || target >= end {
 		return false
 	}
-	total := p.CountFor(g.Name, target, t.Next)
-	s.jobs = append(s.jobs, jobSeek{jobRepeat{g, p, target, t.Next}, t.Copy(), pos.Next, total})
+	total := p.CountFor(g.Name, target, end)
+	s.jobs = append(s.jobs, jobSeek{jobRepeat{g, p, target, end}, pos.Cursor.Jobs().Copy(), pos.Next, total})
 	return true
 }
 
@@ -59,9 +59,9 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 	if from <= cur.Committed+1 {
 		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur.SetTo(g.ID, from)})
 		r.from, reach = r.end, p.End
-	} else if t := cur.Jobs(); t != nil {
+	} else if from < cur.Untouched() {
 		edit := state.EditJobs(p, g, cur)
-		for first, end := range p.RangesFor(g.Name, from, min(r.from, t.Next)) {
+		for first, end := range p.RangesFor(g.Name, from, min(r.from, cur.Untouched())) {
 			edit.Put(state.JobSpan{First: first, Last: end - 1})
 		}
 		edit.AddTo(rec)

@@ -89,8 +89,10 @@ func (x *skipper) plan() (done bool, refused error) {
 	if !ready && !x.damaged { // otherwise the group starts within a damaged run, and the estimate must do
 		return false, nil
 	}
-	head := nextDelivery(svc.state, g, p, pos.Next)
-	if x.req.Offset != nil && p.HoldsJobs() && pos.Cursor.Parallel(p) {
+	head := pos.Next
+	if !pos.Cursor.Parallel(p) {
+		head = nextDelivery(svc.state, g, p, pos.Next)
+	} else if x.req.Offset != nil && p.HoldsJobs() {
 		head = *x.req.Offset
 		if head >= p.End || head < pos.Next || pos.Count(g, p, head, head+1) == 0 {
 			return false, engine.Refuse(engine.CodeConflict, fmt.Sprintf(
@@ -113,10 +115,10 @@ func (x *skipper) plan() (done bool, refused error) {
 	return true, nil
 }
 
-// nextDelivery returns the message that a group is processing or will get next, given its first
-// unconsumed one. A conflating group is given only the newest, which stands for those before it (R71).
+// nextDelivery returns the message of an ordered partition that a group is processing or will get next, given
+// its first unconsumed one. A conflating group is given only the newest, which stands for those before it (R71).
 func nextDelivery(s *state.State, g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
-	if !g.Conflation || p.Cursors.Find(g.ID).Parallel(p) {
+	if !g.Conflation {
 		return first
 	}
 	if cur := p.Cursors.Find(g.ID); cur != nil && cur.Inflight.SpanEnd() >= first {
@@ -176,7 +178,7 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 	if !g.Popped {
 		rec.Add(g.Activation())
 	}
-	cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed})
+	cur := pos.CursorFor(g)
 	if cur.Parallel(p) {
 		job := cur.Job(entry.At)
 		entry.Retries, entry.Attempts, entry.LastError = int64(job.Failures), int64(job.Deliveries), job.Error.String()

@@ -5,7 +5,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/state"
 )
 
 // noteDraining lets the record use the memory's reserve if its acks complete a leased message (A20). Otherwise no
@@ -27,11 +26,10 @@ func (a *ackPlan) commitDraining() queend.LSN {
 
 func (target *ackTarget) completesLeased(now int64) bool {
 	before := target.before
-	if before.Jobs() != nil {
-		return slices.ContainsFunc(target.jobs.spans, func(span state.JobSpan) bool {
-			job := before.Job(span.First)
-			return span.Done && job.Leased(now)
-		})
+	for _, change := range target.jobs.spans {
+		if job := before.Jobs().At(change.First); change.Done && job != nil && job.Leased(now) {
+			return true
+		}
 	}
 	if !before.Leased(now) {
 		return false

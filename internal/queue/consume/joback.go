@@ -219,9 +219,8 @@ func (x *jobAck) find(it *AckItem, maySettle func(state.JobState) bool) (at quee
 	if found {
 		return at, true
 	}
-	untouched := delivery.Position{Cursor: cur, Committed: cur.Committed}.Untouched()
 	if it.Lease == "" {
-		at, found = x.findOffset(x.target, it.TxnID, x.since(p), untouched, p.End-1)
+		at, found = x.findOffset(x.target, it.TxnID, x.since(p), cur.Untouched(), p.End-1)
 	}
 	if !found {
 		at, found = x.findOffset(x.target, it.TxnID, x.since(p), 0, cur.Committed)

@@ -52,10 +52,8 @@ func (w *popWait) estimate() int64 {
 			examined++
 			if pos, exact := delivery.PositionOf(nil, w.pop.group, part); exact {
 				end := visibleEnd(part, w.svc.engine.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-				ready, most := int64(max(end-pos.Next, 0)), int64(w.pop.mostFrom(part, w.pop.group, w.pop.limits.batch))
-				if pos.Cursor.Parallel(part) {
-					ready = max(pos.MostDeliverable(w.pop.group, part)-int64(part.End-end), 0)
-				}
+				ready := pos.Deliverable(w.pop.group, part, end)
+				most := int64(w.pop.mostFrom(part, w.pop.group, w.pop.limits.batch))
 				if n += min(ready, most); ready >= most {
 					full++
 				}

@@ -83,7 +83,7 @@ func (r *run) moveJobs(from place, msgs []segment.Message) (done bool) {
 
 // moveJob moves a job if it can, and reports whether the next one has a chance.
 func (r *run) moveJob(from place, m *segment.Message) (goOn bool) {
-	job := from.cursor().Job(m.Offset)
+	job := from.CursorFor(from.group).Job(m.Offset)
 	if job.Done || from.partition.CountFor(from.group.Name, m.Offset, m.Offset+1) == 0 {
 		return true
 	}

@@ -51,14 +51,9 @@ type place struct {
 	sweep     *sweep // nil unless the group gets its messages as jobs
 }
 
-// cursor returns the stored or the implied cursor.
-func (p place) cursor() *state.Cursor {
-	return cmp.Or(p.Cursor, &state.Cursor{Group: p.group.ID, Committed: p.Committed})
-}
-
 // pass adds the event that takes the group past its next message, or past any job.
 func (p place) pass(rec *state.Record, m *segment.Message) {
-	state.PassOne(rec, p.partition, p.group, p.cursor(), m.Offset)
+	state.PassOne(rec, p.partition, p.group, p.CursorFor(p.group), m.Offset)
 }
 
 // at calls use under the lock, unless no message may move now or the partition is gone.

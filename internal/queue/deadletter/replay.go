@@ -219,16 +219,16 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 // place decides the partition of the item. It is the original's, but a job returns to its pool, where its
 // priority decides. The item then has the name by which filters know that pool.
 func (r *replay) place(dl *state.DeadLetter) {
-	to := r.svc.state.Queue(r.tenant, r.item.Queue)
-	becomesJob := to != nil && to.Options.Parallel
-	isJob := becomesJob || dl.Queue.Options.Parallel
+	var to state.Options // a queue that the replay creates has no pools
+	if q := r.svc.state.Queue(r.tenant, r.item.Queue); q != nil {
+		to = q.Options
+	}
 	pool, inPool := state.JobPool(r.item.Partition)
+	isPool := to.NamesPool(pool) || dl.Queue.Options.NamesPool(pool)
 	switch {
-	case r.to.Partition != nil && becomesJob:
-		r.item.Partition, _ = to.Options.PinnedName(*r.to.Partition)
 	case r.to.Partition != nil:
-		r.item.Partition = *r.to.Partition
-	case inPool && isJob:
+		r.item.Partition, _ = to.PinnedName(*r.to.Partition)
+	case inPool && isPool:
 		r.item.Partition = state.PlainName(pool)
 	default:
 		produce.KeepPartition(&r.item)

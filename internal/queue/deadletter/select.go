@@ -39,7 +39,7 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 				return
 			}
 			s.list, filter.Queue = &q.DeadLetters, q.ID
-			filter.Pool = mayBePool && q.Options.Parallel
+			filter.Pool = mayBePool && q.Options.NamesPool(query.Partition)
 		}
 		varies := scope.Limited() || mayBePool
 		if query.Queue == nil && varies {

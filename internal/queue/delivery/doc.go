@@ -10,7 +10,7 @@
 // checks against the state whatever it takes from here.
 //
 //	observe.go                        following the changes of the state
-//	position.go                       where a group stands in a partition
+//	position.go                       where a group stands in a partition, under either kind of delivery
 //	readiness.go, readyqueue.go       whether a partition is ready, and the order of those that are
 //	take.go                           how a pop takes one
 //	policy.go, offer.go, pinned.go    groups with a flow policy or priorities, and waking their pops

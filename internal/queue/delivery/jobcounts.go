@@ -50,19 +50,6 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 	return n
 }
 
-// Tried counts the pending messages that have been delivered. Of an ordered cursor, it counts only its last batch, or
-// else its first message.
-func (pos Position) Tried(g *state.Group, p *state.Partition) int64 {
-	if pos.Cursor.Jobs() != nil {
-		return min(indexOf(p, g).usage.open, pos.Lag(g, p))
-	}
-	n := pos.Count(g, p, pos.Next, pos.Cursor.InflightOrZero().SpanEnd()+1)
-	if n == 0 && pos.Next < p.End && pos.Standing(p, pos.Next).Deliveries > 0 {
-		return 1
-	}
-	return n
-}
-
 // BehindJobs counts the messages that wait for the open jobs, because their queue is ordered again (P11).
 func (pos Position) BehindJobs(g *state.Group, p *state.Partition) int64 {
 	if p.HoldsJobs() {

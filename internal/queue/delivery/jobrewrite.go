@@ -33,7 +33,7 @@ func rewriteSome(
 	rec *state.Record, at GroupPartition, from queend.Offset, left int, change func(*state.JobState),
 ) (queend.Offset, int) {
 	cur := at.Partition.Cursors.Find(at.Group.ID)
-	if cur.Jobs() == nil {
+	if cur == nil {
 		return from, left
 	}
 	edit := state.EditJobs(at.Partition, at.Group, cur)

@@ -24,12 +24,10 @@ func (d *Dispatcher) BacklogOf(lookup *store.IDLookup, p *state.Partition) (b Ba
 	var last *state.Jobs
 	for g := range p.Queue.ActiveGroups {
 		pos, _ := PositionOf(lookup, g, p)
-		untouched := pos.Next
 		if t := pos.Cursor.Jobs(); t != nil {
-			untouched = p.Reservations().Next(g.Name, max(t.Next, p.Start))
 			last, largestLag = t, max(largestLag, pos.Lag(g, p))
 		}
-		b.First, b.Untouched = min(b.First, pos.Next), min(b.Untouched, untouched)
+		b.First, b.Untouched = min(b.First, pos.Next), min(b.Untouched, pos.NextUntouched(g, p))
 		groups++
 	}
 	switch {

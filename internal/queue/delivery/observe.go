@@ -128,12 +128,9 @@ func (d *Dispatcher) noteProgress(p *state.Partition, g *state.Group, old, cur *
 	var from queend.Offset
 	known := true
 	if old != nil {
-		from = old.Committed
+		from = old.Untouched() - 1 // the jobs that are done were counted before
 	} else {
 		from, known = store.ImpliedOffset(g, p, nil)
-	}
-	if t := old.Jobs(); t != nil { // the jobs that are done were counted before
-		from = t.Next - 1
 	}
 	if n := p.CountFor(g.Name, from+1, cur.Committed+1); known && n > 0 {
 		Of(g).Progress.Add(p.LastUse, n)

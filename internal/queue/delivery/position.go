@@ -9,7 +9,8 @@ import (
 )
 
 // Position is how far a group has come on a partition. Deliveries, limits, retention and every lag
-// that the broker shows are derived from it, so that they cannot disagree.
+// that the broker shows are derived from it, so that they cannot disagree. Its methods in this file answer for both
+// kinds of delivery.
 type Position struct {
 	Cursor    *state.Cursor // nil if the position is implied by the group's start time
 	Committed queend.Offset // the last offset that is done, by the stored or implied cursor
@@ -28,8 +29,9 @@ func PositionOf(lookup *store.IDLookup, g *state.Group, p *state.Partition) (pos
 	} else {
 		pos.Committed, exact = impliedOffset(lookup, g, p)
 	}
-	pos.Next = pos.Untouched()
+	pos.Next = pos.Committed + 1
 	if t := pos.Cursor.Jobs(); t != nil {
+		pos.Next = t.Next
 		if span := t.FirstFrom(p.Start); span != nil {
 			pos.Next = span.First
 		}
@@ -47,6 +49,43 @@ func (pos Position) Untouched() queend.Offset {
 		return t.Next
 	}
 	return pos.Committed + 1
+}
+
+// NextUntouched returns the first pending message after the open jobs. Without any, that is Next.
+func (pos Position) NextUntouched(g *state.Group, p *state.Partition) queend.Offset {
+	return p.Reservations().Next(g.Name, max(pos.Next, pos.Untouched()))
+}
+
+// IsDone reports whether the group will not get a message again.
+func (pos Position) IsDone(off queend.Offset) bool {
+	if pos.Cursor.Jobs() != nil {
+		return pos.Cursor.IsDone(off)
+	}
+	return off < pos.Next || pos.Cursor.Marks().IsDone(off)
+}
+
+// DoneRanges returns the messages after Next that are done. Jobs come in pages: from an offset on, and as far as the
+// most spans reach. more is where the next page begins, or 0 after the last.
+func (pos Position) DoneRanges(from queend.Offset, most int) (done []state.DoneRange, more queend.Offset) {
+	jobs := pos.Cursor.Jobs()
+	if jobs == nil {
+		return pos.Cursor.Marks().DoneFrom(pos.Next), 0
+	}
+	from = max(from, pos.Next)
+	for span := range jobs.Overlapping(from, jobs.Next) {
+		if from < span.First {
+			done = append(done, state.DoneRange{First: from, Last: span.First - 1})
+		}
+		from = span.Last + 1
+		most--
+		if most == 0 {
+			return done, from
+		}
+	}
+	if from < jobs.Next {
+		done = append(done, state.DoneRange{First: from, Last: jobs.Next - 1})
+	}
+	return done, 0
 }
 
 // DoneEnd returns an offset from which on no message is done.
@@ -87,9 +126,25 @@ func (pos Position) Standing(p *state.Partition, off queend.Offset) state.JobSta
 	return pos.Cursor.Standing(off, off == pos.Next, &p.Queue.Options)
 }
 
+// CursorFor returns the stored cursor of the group, or else the implied one.
+func (pos Position) CursorFor(g *state.Group) *state.Cursor {
+	return cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed})
+}
+
+// PassUntouched adds the event that takes the group past the messages from NextUntouched up to end.
+func (pos Position) PassUntouched(rec *state.Record, g *state.Group, p *state.Partition, end queend.Offset) {
+	if pos.Cursor.Jobs() == nil {
+		rec.AddCursor(p.ID, pos.CursorFor(g).Passed(end-1))
+		return
+	}
+	edit := pos.EditJobs(g, p)
+	edit.Finish(pos.NextUntouched(g, p), end)
+	edit.AddTo(rec)
+}
+
 // EditJobs begins a change of a cursor that delivers jobs.
 func (pos Position) EditJobs(g *state.Group, p *state.Partition) *state.JobEdit {
-	return state.EditJobs(p, g, cmp.Or(pos.Cursor, &state.Cursor{Committed: pos.Committed}))
+	return state.EditJobs(p, g, pos.CursorFor(g))
 }
 
 // impliedOffset returns the committed offset of a group that has no cursor on a partition: the
@@ -137,6 +192,43 @@ func (pos Position) Leased(g *state.Group, p *state.Partition, now int64) int64 
 		return 0
 	}
 	return pos.Count(g, p, pos.Next, pos.Cursor.Inflight.BatchEnd+1)
+}
+
+// Tried counts the pending messages that have been delivered. Of an ordered cursor, it counts only its last batch, or
+// else its first message.
+func (pos Position) Tried(g *state.Group, p *state.Partition) int64 {
+	if pos.Cursor.Jobs() != nil {
+		return min(indexOf(p, g).usage.open, pos.Lag(g, p))
+	}
+	n := pos.Count(g, p, pos.Next, pos.Cursor.InflightOrZero().SpanEnd()+1)
+	if n == 0 && pos.Next < p.End && pos.Standing(p, pos.Next).Deliveries > 0 {
+		return 1
+	}
+	return n
+}
+
+// Deliverable estimates how many of the messages before end the pops could claim from a ready partition.
+func (pos Position) Deliverable(g *state.Group, p *state.Partition, end queend.Offset) int64 {
+	if pos.Cursor.Parallel(p) {
+		return max(pos.MostDeliverable(g, p)-int64(p.End-end), 0)
+	}
+	return int64(max(end-pos.Next, 0))
+}
+
+// WaitsSince returns since when a pending message has waited for a worker, or state.Never if none does. It may be too
+// early, and is an estimate until the lookup has loaded.
+func (pos Position) WaitsSince(
+	lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64,
+) (since int64, exact bool) {
+	switch lag := pos.Lag(g, p); {
+	case lag == 0, pos.Cursor.Leased(now) && pos.Leased(g, p, now) >= lag:
+		return state.Never, true
+	case pos.Cursor.Jobs() == nil:
+		since, _ = p.TimestampBounds(pos.Next)
+		return since, true
+	}
+	_, since, exact = pos.LongestWaiting(lookup, g, p)
+	return since, exact
 }
 
 // Redelivers reports whether the next message was delivered before. windowBuffer never holds such

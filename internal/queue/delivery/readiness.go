@@ -68,14 +68,15 @@ func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64)
 
 // Examine returns the readiness of a partition. If it has to wait, it will be examined again when that is over.
 func (d *Dispatcher) Examine(p *state.Partition, g *state.Group, now int64) Readiness {
-	if p.Cursors.Find(g.ID).Parallel(p) {
+	cur := p.Cursors.Find(g.ID)
+	if cur.Parallel(p) {
 		return d.examineJobs(p, g, now)
 	}
 	own := Of(g)
 	if own.isolation != nil {
 		d.expireTrial(p, g, now)
 	}
-	status, due := d.ReadinessOf(p, g, now)
+	status, due := d.orderedReadiness(p, g, cur, now)
 	if own.isolation != nil {
 		d.lineUp(p, g, status, now)
 	}
@@ -114,12 +115,20 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 // ReadinessOf returns the readiness of a partition, and if it has to wait, when to examine it again. It
 // uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
-	switch cur := p.Cursors.Find(g.ID); {
-	case cur.Parallel(p):
+	cur := p.Cursors.Find(g.ID)
+	if cur.Parallel(p) {
 		return d.jobReadiness(p, g, now)
-	case cur.Unconverted(p) && cur.Leased(now): // a pop converts it, but may have to wait for the place of this lease
+	}
+	return d.orderedReadiness(p, g, cur, now)
+}
+
+func (d *Dispatcher) orderedReadiness(
+	p *state.Partition, g *state.Group, cur *state.Cursor, now int64,
+) (Readiness, int64) {
+	switch unconverted := cur.Unconverted(p); {
+	case unconverted && cur.Leased(now): // a pop converts it, but may have to wait for the place of this lease
 		return Ready, cur.Inflight.LeaseUntil
-	case cur.Unconverted(p):
+	case unconverted:
 		return Ready, 0
 	case cur.Leased(now):
 		return Waiting, nextLeaseCheck(cur.Inflight.LeaseUntil, now)

@@ -206,7 +206,7 @@ func (d *Dispatcher) restoreLeases() {
 		for cur := range p.Cursors.All() {
 			limit := p.Queue.Options.MaxDeliveries
 			released := limit > 0 && cur.InflightOrZero().HeadAttempts >= limit // a nack leaves fewer
-			if !released && !cur.HasLease() && cur.Jobs() == nil {
+			if !released && !cur.HasOutstanding() {
 				continue
 			}
 			if g := d.state.Groups[cur.Group]; g != nil {

@@ -181,7 +181,7 @@ func (svc *Capacity) passExpired(s *share) {
 	rec := svc.engine.Begin()
 	for _, g := range groupsOf(p) {
 		pos, exact := delivery.PositionOf(nil, g, p)
-		from := p.Reservations().Next(g.Name, max(pos.Next, pos.Untouched()))
+		from := pos.NextUntouched(g, p)
 		known := exact && from >= s.Untouched // a new group may begin before what has been read
 		next := s.lifetimes.nextLiving(from)
 		if !known || next == from || pos.Cursor.Leased(rec.Timestamp) {
@@ -189,13 +189,7 @@ func (svc *Capacity) passExpired(s *share) {
 		}
 		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
 		outcome.For(svc.engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
-		if cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID}); cur.Jobs() == nil {
-			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
-		} else {
-			edit := pos.EditJobs(g, p)
-			edit.Finish(from, next)
-			edit.AddTo(rec)
-		}
+		pos.PassUntouched(rec, g, p, next)
 		traffic.NoteChange(p.Queue)
 	}
 	svc.engine.Commit(rec)
