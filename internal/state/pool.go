@@ -130,8 +130,8 @@ func (s *State) PoolPartitions(q *Queue, pool string) iter.Seq[*Partition] {
 // AppendPinned appends the partitions that a pinned pop of a name claims from, the most urgent first.
 func (s *State) AppendPinned(parts []*Partition, q *Queue, name string) []*Partition {
 	name, _ = q.Options.PinnedName(name)
-	if pool := PoolName(name); q.Options.Parallel && strings.HasSuffix(pool, poolMark) {
-		for p := range s.PoolPartitions(q, pool) {
+	if q.Options.NamesPool(name) {
+		for p := range s.PoolPartitions(q, PoolName(name)) {
 			parts = append(parts, p)
 		}
 	} else if p := s.Partition(q, name); p != nil {

@@ -287,10 +287,7 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	pos, exact := delivery.PositionOf(a.lookup, g, p)
 	a.ready = a.ready && exact
 	target := a.buffers.targets.take()
-	target.GroupPartition, target.cursor = ref, pos.Cursor
-	if target.cursor == nil {
-		target.cursor = &state.Cursor{Group: g.ID, Committed: pos.Committed}
-	}
+	target.GroupPartition, target.cursor = ref, pos.CursorFor(g)
 	target.before = target.cursor
 	if target.cursor.Leased(a.rec.Timestamp) {
 		target.batch, _ = a.svc.Batches.Get(cursorKey{p.ID, g.ID})

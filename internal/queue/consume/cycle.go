@@ -149,8 +149,9 @@ func (x *cyclePlan) attempt() error {
 // plan examines the rows, the pushes and the ack in this order (ST25), and commits if nothing
 // objects. Its results are valid only if acks.ready is still true.
 func (x *cyclePlan) plan() (CycleStatus, error) {
-	a := x.acks
-	if x.readsJobs() {
+	a, cur := x.acks, x.sourceCursor()
+	holdsJobs := x.source != nil && x.source.HoldsJobs()
+	if holdsJobs || cur.Jobs() != nil { // P9
 		return 0, rollback("a stream cycle " + needsOrder(x.source.Queue, x.source.Name))
 	}
 	if err := x.Rows.Plan(a.rec); err != nil {
@@ -160,7 +161,10 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 	if err != nil || !a.ready {
 		return 0, err
 	}
-	lease := x.liveLease()
+	var lease *state.Inflight // under which a worker is processing the source partition
+	if cur.Leased(a.rec.Timestamp) {
+		lease = cur.Inflight
+	}
 	if x.Ack == nil {
 		if x.Rows.Yields(lease != nil) {
 			return CycleSkipped, nil
@@ -184,31 +188,15 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 	return CycleCommitted, nil
 }
 
-// readsJobs reports whether the source partition is delivered in parallel (P9).
-func (x *cyclePlan) readsJobs() bool {
-	if x.source == nil {
-		return false
-	}
-	g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]
-	hasOpenJobs := g != nil && x.source.Cursors.Find(g.ID).Jobs() != nil
-	return hasOpenJobs || x.source.HoldsJobs()
-}
-
-// liveLease returns the lease under which a worker of the group is processing the source partition,
-// or nil.
-func (x *cyclePlan) liveLease() *state.Inflight {
+// sourceCursor returns the cursor of the group on the source partition, or nil.
+func (x *cyclePlan) sourceCursor() *state.Cursor {
 	if x.source == nil {
 		return nil
 	}
-	g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]
-	if g == nil {
-		return nil
+	if g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]; g != nil {
+		return x.source.Cursors.Find(g.ID)
 	}
-	cur := x.source.Cursors.Find(g.ID)
-	if !cur.Leased(x.acks.rec.Timestamp) {
-		return nil
-	}
-	return cur.Inflight
+	return nil
 }
 
 // planPushes plans every push. Unlike in a transaction, a duplicate is only skipped (ST31).

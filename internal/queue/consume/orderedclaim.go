@@ -77,7 +77,7 @@ func (oc *orderedClaim) lease(rec *state.Record, c *candidate, lease queend.ID) 
 	}
 	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	if c.partition.Name == state.DefaultPartition && c.msgs[len(c.msgs)-1].Offset+1 < c.partition.End {
-		oc.pop.result.Serial = !c.partition.Queue.Options.Parallel
+		oc.pop.result.Serial = true
 	}
 	before := c.pos.Cursor.Within(c.partition.Start)
 	return claimed{partition: c.partition, group: c.group, before: before, messages: len(c.msgs)}

@@ -115,9 +115,11 @@ func (svc *Service) failSome(held leasePart, from queend.Offset) (next queend.Of
 	err = svc.engine.PlanFor(engine.TaskTimeouts, func() (done bool) {
 		a.begin()
 		next = queend.NoOffset
-		exists := held.Partition.Listed && svc.state.Groups[held.Group.ID] == held.Group
+		if !held.Partition.Listed || svc.state.Groups[held.Group.ID] != held.Group {
+			return true
+		}
 		part, _ := findPart(held.GroupPartition, held.lease, a.rec.Timestamp) // it may have changed since the walk
-		if !exists || part.limit > a.rec.Timestamp {
+		if part.limit > a.rec.Timestamp {
 			return true
 		}
 		if target, found := a.target(part.Partition, part.Group.Name); found {

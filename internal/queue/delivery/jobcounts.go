@@ -52,10 +52,7 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 
 // BehindJobs counts the messages that wait for the open jobs, because their queue is ordered again (P11).
 func (pos Position) BehindJobs(g *state.Group, p *state.Partition) int64 {
-	if p.HoldsJobs() {
-		return 0
-	}
-	return p.CountFor(g.Name, pos.Untouched(), p.End)
+	return p.CountFor(g.Name, pos.jobsEnd(p), p.End)
 }
 
 // EarlyJobs counts the new jobs that delayedProcessing or windowBuffer holds back, which CountJobs takes to be ready.
@@ -89,10 +86,7 @@ func (d *Dispatcher) EarlyJobs(
 			break
 		}
 	}
-	if !p.HoldsJobs() {
-		return n, exact
-	}
-	return n + p.CountFor(g.Name, max(from, pos.Untouched()), p.End), exact
+	return n + p.CountFor(g.Name, max(from, pos.Untouched()), pos.jobsEnd(p)), exact
 }
 
 // LongestWaiting returns the job that has been deliverable for longest, and since when, which is state.Never if there

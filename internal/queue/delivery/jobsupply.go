@@ -52,6 +52,15 @@ func (l retryLine) each(x *jobIndex, yield func(state.JobSpan) bool) (more bool)
 	return true
 }
 
+// jobsEnd returns where the jobs of a partition end. If it is ordered again, the later messages wait for the open jobs
+// (P11).
+func (pos Position) jobsEnd(p *state.Partition) queend.Offset {
+	if p.HoldsJobs() {
+		return p.End
+	}
+	return pos.Untouched()
+}
+
 // NewJobs yields the jobs that were never delivered, in the order of their pushes. Their delays and the bound of open
 // jobs are left to the caller.
 func (pos Position) NewJobs(g *state.Group, p *state.Partition, yield func(state.JobSpan) bool) {
@@ -60,10 +69,7 @@ func (pos Position) NewJobs(g *state.Group, p *state.Partition, yield func(state
 			return
 		}
 	}
-	if !p.HoldsJobs() { // it is ordered again, so they wait for the open jobs
-		return
-	}
-	for from, end := range p.RangesFor(g.Name, pos.Untouched(), p.End) {
+	for from, end := range p.RangesFor(g.Name, pos.Untouched(), pos.jobsEnd(p)) {
 		if !yield(state.JobSpan{First: from, Last: end - 1}) {
 			return
 		}

@@ -1,8 +1,6 @@
 package delivery
 
 import (
-	"cmp"
-
 	"queend"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -128,7 +126,10 @@ func (pos Position) Standing(p *state.Partition, off queend.Offset) state.JobSta
 
 // CursorFor returns the stored cursor of the group, or else the implied one.
 func (pos Position) CursorFor(g *state.Group) *state.Cursor {
-	return cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed})
+	if pos.Cursor != nil {
+		return pos.Cursor
+	}
+	return &state.Cursor{Group: g.ID, Committed: pos.Committed}
 }
 
 // PassUntouched adds the event that takes the group past the messages from NextUntouched up to end.
