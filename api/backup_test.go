@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"io"
 	"strings"
 	"testing"
@@ -14,11 +13,12 @@ func TestABackupIsCompleteAndRecordsItsPointInTime(t *testing.T) {
 	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q","payload":1}]}`)
 	got := h.do("POST", "/internal/backup", "")
 	names := map[string]bool{}
-	p, err := backup.ReadArchive(bytes.NewReader([]byte(got.body)), func(name string, _ int64, r io.Reader) error {
+	sink := backup.ArchiveSink{File: func(name string, _ int64, r io.Reader) error {
 		names[name] = true
 		_, err := io.Copy(io.Discard, r)
 		return err
-	})
+	}}
+	p, err := backup.ReadArchive(strings.NewReader(got.body), sink)
 	if got.status != 200 || err != nil || p.LSN == 0 || p.Time.IsZero() || !names["FORMAT"] || len(names) < 4 {
 		t.Fatalf("%d, %v, %+v, %v", got.status, err, p, names)
 	}
@@ -36,7 +36,7 @@ func TestABackupLeavesOutOnlySegmentsThatTheReaderHas(t *testing.T) {
 	names := func(body string) (sent, kept map[string]bool) {
 		sent, kept = map[string]bool{}, map[string]bool{}
 		got := h.do("POST", "/internal/backup", body)
-		if _, err := backup.ReadArchiveTo(strings.NewReader(got.body), backup.ArchiveSink{
+		if _, err := backup.ReadArchive(strings.NewReader(got.body), backup.ArchiveSink{
 			File: func(name string, _ int64, r io.Reader) error {
 				sent[name] = true
 				_, err := io.Copy(io.Discard, r)

@@ -89,10 +89,6 @@ func ParseOrigins(list string) (Origins, error) {
 	return Origins{parsed}, err
 }
 
-// Gone reports whether the peer of c has closed its connection. It consumes no input, so it
-// may miss a close that follows unread bytes.
-func Gone(c net.Conn) bool { return transport.HungUp(c) }
-
 // Server serves the API over HTTP/1.1. Its life cycle is New, Serve, Attach (before or after
 // Serve) and Shutdown. It does not own the broker: close that after Shutdown has returned.
 type Server struct {

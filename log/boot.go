@@ -15,7 +15,6 @@ import (
 type Recovery struct {
 	First, Last queend.LSN // range of the log; First is Last+1 if it is empty
 	Records     int        // records replayed
-	Groups      int        // groups read, including those that needed no replay
 	Clean       bool       // the log had been closed cleanly
 	Copied      int        // records rewritten because nothing proved them durable
 	Cut         int64      // bytes of a torn tail moved to quarantine
@@ -125,7 +124,6 @@ func (b *boot) checkEnd() error {
 
 // visit notes the durable LSN in a group's header and replays its records.
 func (b *boot) visit(g Group) error {
-	b.rec.Groups++
 	b.proven = max(b.proven, g.Durable)
 	b.newest = g
 	b.newest.body = nil

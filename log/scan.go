@@ -10,10 +10,7 @@ import (
 // Report is the result of Scan.
 type Report struct {
 	First, Last queend.LSN // range of the log; First is Last+1 if it is empty
-	Generations int
-	Groups      int
 	Records     int64
-	Bytes       int64      // size of all segments
 	Clean       bool       // the log was closed cleanly
 	Proven      queend.LSN // the highest LSN proven durable
 	Damages     []*Damage  // damage that makes Open fail, in log order
@@ -37,14 +34,12 @@ func ScanProven(dir string, proven queend.LSN, visit func(Group) error) (Report,
 	if err != nil {
 		return r, fmt.Errorf("log: scan %s: %w", dir, err)
 	}
-	r.Clean, r.Generations = c.clean, len(c.gens)+len(c.hollow)
+	r.Clean = c.clean
 	proven = max(proven, c.mark)
 	for _, g := range c.gens {
-		r.Bytes += g.size()
 		proven = max(proven, g.durable)
 	}
 	next, err := c.follow(func(g Group) error {
-		r.Groups++
 		r.Records += int64(g.Last - g.First + 1)
 		proven = max(proven, g.Durable)
 		return visit(g)
@@ -81,7 +76,6 @@ func (r *Report) judge(d *Damage, w *walker, proven queend.LSN, certain bool) er
 // end sets the report's LSN range and checks that the log reaches proven.
 func (r *Report) end(c *chain, next, proven queend.LSN, dir string) {
 	for _, g := range c.hollow {
-		r.Bytes += g.size()
 		d := newWalker(g).damage("%v", g.bad)
 		r.Tail = append(r.Tail, d)
 	}

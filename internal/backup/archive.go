@@ -137,7 +137,7 @@ func (w *ArchiveWriter) Fail(reason error) error {
 	return w.tar.Close()
 }
 
-// ArchiveSink receives the contents of a backup from ReadArchiveTo.
+// ArchiveSink receives the contents of a backup from ReadArchive.
 type ArchiveSink struct {
 	Begin func(Point) error // called first; may be nil
 	File  func(name string, size int64, r io.Reader) error
@@ -146,14 +146,9 @@ type ArchiveSink struct {
 	Kept func(name string, size int64, sha256 string) error
 }
 
-// ReadArchive passes every file of a backup to take and verifies it against the manifest. The
+// ReadArchive passes every file of a backup to a sink and verifies it against the manifest. The
 // manifest comes last, so the files can be trusted only if ReadArchive returns no error.
-func ReadArchive(r io.Reader, take func(name string, size int64, r io.Reader) error) (Point, error) {
-	return ReadArchiveTo(r, ArchiveSink{File: take})
-}
-
-// ReadArchiveTo is ReadArchive for a backup that may omit files.
-func ReadArchiveTo(r io.Reader, to ArchiveSink) (Point, error) {
+func ReadArchive(r io.Reader, to ArchiveSink) (Point, error) {
 	t := tar.NewReader(r)
 	p, err := readHead(t)
 	if err == nil && to.Begin != nil {

@@ -36,11 +36,11 @@ func written(t *testing.T) ([]byte, Point) {
 
 func read(data []byte) (map[string]string, Point, error) {
 	files := map[string]string{}
-	p, err := ReadArchive(bytes.NewReader(data), func(name string, size int64, r io.Reader) error {
+	p, err := ReadArchive(bytes.NewReader(data), ArchiveSink{File: func(name string, size int64, r io.Reader) error {
 		text, err := io.ReadAll(r)
 		files[name] = string(text)
 		return err
-	})
+	}})
 	return files, p, err
 }
 
@@ -133,7 +133,7 @@ func TestWhatAReaderHasIsNamedAndNotSent(t *testing.T) {
 		t.Fatalf("%v, %q", err, out.String())
 	}
 	var kept []string
-	_, err = ReadArchiveTo(bytes.NewReader(out.Bytes()), ArchiveSink{
+	_, err = ReadArchive(bytes.NewReader(out.Bytes()), ArchiveSink{
 		File: func(_ string, _ int64, r io.Reader) error { _, err := io.Copy(io.Discard, r); return err },
 		Kept: func(name string, size int64, sum string) error { kept = append(kept, name, sum[:8]); return nil },
 	})

@@ -55,14 +55,8 @@ func (t *CommitBatch) CanWait() (can bool) {
 	return t.pushes.Requests == 0 && t.rows.Calls == 0 && t.b.Consumer.CanDelay(&t.others)
 }
 
-// Push is produce.Service.Push within the batch. Errors are a *Refusal or ErrMustWait.
-func (t *CommitBatch) Push(
-	_ context.Context, tenant queend.ID, producer *string, items []produce.PushItem,
-) ([]produce.PushResult, error) {
-	return t.PushInto(nil, tenant, producer, items)
-}
-
-// PushInto is Push, but stores the results in the memory of buffer if that is large enough.
+// PushInto is produce.Service.Push within the batch. It stores the results in the memory of buffer if that is large
+// enough. Errors are a *Refusal or ErrMustWait.
 func (t *CommitBatch) PushInto(buffer []produce.PushResult, tenant queend.ID, producer *string, items []produce.PushItem) ([]produce.PushResult, error) {
 	return t.b.Producer.PushInBatch(&t.pushes, buffer, tenant, producer, items)
 }

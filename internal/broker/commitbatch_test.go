@@ -31,7 +31,7 @@ func (r *rig) storeEitherWay(items []produce.PushItem) (results []produce.PushRe
 	r.Helper()
 	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.inBatch(func(t *CommitBatch) { results, err = t.Push(context.Background(), state.DefaultTenant, nil, items) })
+		r.inBatch(func(t *CommitBatch) { results, err = t.PushInto(nil, state.DefaultTenant, nil, items) })
 	}
 	if err == engine.ErrMustWait {
 		return r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
@@ -133,7 +133,8 @@ func TestAPushWakesAPollWithinItsTurn(t *testing.T) {
 		t.Fatalf("done %v, %v", done, err)
 	}
 	r.inBatch(func(batch *CommitBatch) {
-		_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+		items := []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}}
+		_, err := batch.PushInto(nil, state.DefaultTenant, nil, items)
 		r.must(err)
 		if !q.told() {
 			t.Fatal("the poll was not told")
@@ -221,22 +222,22 @@ func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
 		big[0].Payload[i] = '1'
 	}
 	r.inBatch(func(batch *CommitBatch) {
-		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
+		if _, err := batch.PushInto(nil, state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
+		if _, err := batch.PushInto(nil, state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("the write budget is full: %v", err)
 		}
 	})
 	r.inBatch(func(batch *CommitBatch) { // the first one is durable
-		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
+		if _, err := batch.PushInto(nil, state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
 	})
 	_, err := r.b.Admin.SetMaintenance(context.Background(), true)
 	r.must(err)
 	r.inBatch(func(batch *CommitBatch) {
-		if _, err := batch.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
+		if _, err := batch.PushInto(nil, state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("maintenance spools pushes: %v", err)
 		}
 	})
@@ -245,7 +246,8 @@ func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
 func TestATurnCountsWhatIsDurable(t *testing.T) {
 	r := newRig(t)
 	batch := r.b.BeginCommitBatch()
-	_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}})
+	items := []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}
+	_, err := batch.PushInto(nil, state.DefaultTenant, nil, items)
 	r.must(err)
 	if n := r.b.Telemetry.Stats().Counters.PushMessages; n != 0 {
 		t.Errorf("%d messages are counted before they are durable", n)
@@ -292,7 +294,8 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 	f("nothing is acked", false, 2, "", "", nil)
 	f("the pop has left", false, 2, both, "", func(_ *rig, _ *CommitBatch, q *polled) { q.Leave() })
 	f("a push is answered", false, 2, both, "", func(r *rig, batch *CommitBatch, _ *polled) {
-		_, err := batch.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "another", Payload: []byte("1")}})
+		items := []produce.PushItem{{Queue: "another", Payload: []byte("1")}}
+		_, err := batch.PushInto(nil, state.DefaultTenant, nil, items)
 		r.must(err)
 	})
 	f("a pop is answered", false, 2, both, "", func(r *rig, batch *CommitBatch, _ *polled) {

@@ -35,7 +35,7 @@ func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.
 			items = append(items, produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte("1")})
 		}
 		r.inBatch(func(batch *CommitBatch) {
-			if _, err := batch.Push(t.Context(), state.DefaultTenant, nil, items); err != want {
+			if _, err := batch.PushInto(nil, state.DefaultTenant, nil, items); err != want {
 				t.Errorf("%d ids from %s on: %v, want %v", len(ids), ids[0], err, want)
 			}
 		})

@@ -32,7 +32,7 @@ func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
 		},
 		"fast path": func(b *Broker) error {
 			turn := b.BeginCommitBatch()
-			if _, err := turn.Push(ctx, state.DefaultTenant, nil, []produce.PushItem{item}); err != nil {
+			if _, err := turn.PushInto(nil, state.DefaultTenant, nil, []produce.PushItem{item}); err != nil {
 				return err
 			}
 			return turn.End()

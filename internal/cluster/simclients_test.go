@@ -182,7 +182,7 @@ func (s *sim) push(send simSender, messages ...*simMessage) simOutcome {
 	var results []produce.PushResult
 	outcome := send("push", func(ctx context.Context, b *simBroker) error {
 		return s.inTurn(b, func(batch *broker.CommitBatch) (err error) {
-			results, err = batch.Push(ctx, state.DefaultTenant, nil, items)
+			results, err = batch.PushInto(nil, state.DefaultTenant, nil, items)
 			return err
 		}, func() (err error) {
 			results, err = b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)

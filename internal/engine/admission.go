@@ -135,7 +135,6 @@ func (a *Admission) TailOver() int64 {
 
 // AdmissionStats describe the write budget, in bytes.
 type AdmissionStats struct {
-	Budget  int64 // negative: unlimited
 	Taken   int64
 	Waiting int // pushes that wait for the budget
 }
@@ -143,5 +142,5 @@ type AdmissionStats struct {
 func (a *Admission) Stats() AdmissionStats {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return AdmissionStats{Budget: a.budget, Taken: a.taken, Waiting: len(a.waiters)}
+	return AdmissionStats{Taken: a.taken, Waiting: len(a.waiters)}
 }

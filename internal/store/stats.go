@@ -6,12 +6,10 @@ type StorageStats struct {
 	SegmentBytes int64
 	DeadBytes    int64 // the part of SegmentBytes that is unused
 	TailBytes    int64 // of messages that are in no segment yet
-	FreshIDs     int   // ids of the tail in the dedup table
-	FreshBytes   int   // the table's memory
+	FreshBytes   int   // the memory of the dedup table of the tails
 	IDCacheBytes int   // of ids and filters read from segments, and the filters of the dedup index
 	IDCacheHits  uint64
 	IDCacheMiss  uint64 // lookups that had to read a file
-	WheelEntries int
 	Checkpoints  uint64 // written since the start
 	// DedupIndexBytes is the size of the files of the dedup index.
 	DedupIndexBytes int64
@@ -25,8 +23,8 @@ type StorageStats struct {
 func (s *Store) Stats() StorageStats {
 	st := s.state
 	out := StorageStats{
-		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshIDs: st.TailIDs.Len(), FreshBytes: st.TailIDs.Bytes(),
-		IDCacheBytes: s.ids.filters.Bytes() + s.ids.chunks.Bytes(), WheelEntries: s.engine.Wheel.Pending.Len(),
+		SegmentFiles: len(st.Catalog.Files), TailBytes: st.TailBytes.Load(), FreshBytes: st.TailIDs.Bytes(),
+		IDCacheBytes:  s.ids.filters.Bytes() + s.ids.chunks.Bytes(),
 		Checkpoints:   s.Checkpointer.made.count.Load(),
 		CheckpointAge: max(s.engine.Config.Now()-s.Checkpointer.made.cutAt.Load(), 0),
 	}

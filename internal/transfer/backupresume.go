@@ -115,7 +115,7 @@ func (s *backupSink) fetch(c *command.Console, url, token string, have *parts, o
 		path += "?localOnly=true"
 	}
 	return source.Stream(context.Background(), path, request, func(body io.Reader) error {
-		_, err := backup.ReadArchiveTo(download{body}, backup.ArchiveSink{
+		_, err := backup.ReadArchive(download{body}, backup.ArchiveSink{
 			Begin: s.begin,
 			File:  s.Add,
 			Kept: func(name string, size int64, sum string) error {

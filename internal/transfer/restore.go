@@ -107,7 +107,7 @@ func restoreFile(path, dir string, c *command.Console) (p backup.Point, files in
 		}
 		return restoreOne(filepath.Join(target.staging, filepath.FromSlash(name)), r)
 	}
-	p, err = backup.ReadArchiveTo(bufio.NewReaderSize(in, 1<<20), backup.ArchiveSink{Begin: begin, File: take})
+	p, err = backup.ReadArchive(bufio.NewReaderSize(in, 1<<20), backup.ArchiveSink{Begin: begin, File: take})
 	progress.End()
 	if err != nil || dir == "" {
 		return p, files, err

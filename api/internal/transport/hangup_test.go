@@ -180,11 +180,11 @@ func TestAClosedConnectionIsGone(t *testing.T) {
 	defer stop()
 	expectGone(t, gone)
 	if !HungUp(server) {
-		t.Error("Gone does not see it")
+		t.Error("HungUp does not see it")
 	}
 }
 
-func TestGoneTakesNoBytes(t *testing.T) {
+func TestHungUpTakesNoBytes(t *testing.T) {
 	server, client := pair(t)
 	if HungUp(server) {
 		t.Fatal("gone at once")

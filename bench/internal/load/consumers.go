@@ -15,7 +15,6 @@ type Settler interface{ Settle() error }
 // ConsumerPool is the running consumers of a row.
 type ConsumerPool struct {
 	fixture   *Fixture
-	how       Consumption
 	consumers []Consumer
 	until     atomic.Int64 // the consumers stop when the checker has counted this many messages
 	since     atomic.Int64 // when until was set
@@ -36,7 +35,7 @@ func (s Shape) Consumption(wait time.Duration) Consumption {
 
 // ConnectConsumers creates the consumers of a row.
 func (b *Fixture) ConnectConsumers(ctx context.Context, how Consumption) (*ConsumerPool, error) {
-	c := &ConsumerPool{fixture: b, how: how, Ends: NewLatencies(), takes: NewLatencies()}
+	c := &ConsumerPool{fixture: b, Ends: NewLatencies(), takes: NewLatencies()}
 	c.throttled, c.retries = NewLatencies(), NewLatencies()
 	c.until.Store(1 << 62)
 	for n := range how.Consumers {

@@ -162,7 +162,6 @@ type Feeder struct {
 	orders     bool // each batch goes to new partitions instead of those in the list
 	items      []Slot
 	fed        int64 // messages stored in the last run
-	asked      int64 // requests sent in the last run
 }
 
 // Connect creates the feeders of a flow.
@@ -230,7 +229,6 @@ func (d *Feeder) next(at int64) error {
 func (d *Feeder) countPush() {
 	d.fed += int64(len(d.items))
 	d.fixture.pushed.Add(int64(len(d.items)))
-	d.asked++
 }
 
 // Pace sets how fast producers push and when they stop: after a time, after a number of
@@ -253,7 +251,7 @@ func (b *Fixture) Run(ctx context.Context, feeders []*Feeder, p Pace, lat *laten
 	g, ctx := errgroup.WithContext(ctx)
 	start := b.Clock.Now()
 	for i, d := range feeders {
-		d.fed, d.asked = 0, 0
+		d.fed = 0
 		g.Go(func() error { return d.work(ctx, p, start, i, len(feeders), &left, lat) })
 	}
 	err := g.Wait()

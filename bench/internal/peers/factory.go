@@ -22,18 +22,20 @@ type Factory struct {
 
 // Makers maps the name of a system to its constructor.
 var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System, error){
-	"queend":                 newQueend,
-	sqsName:                  newQueendSQS,
-	BeforeName:               newBefore,
-	"queend-ephemeral":       ephemeralMailboxes.newSystem,
-	"queend-durable":         durableMailboxes.newSystem,
-	"nats-core":              newNATSCalls,
-	"floor":                  newFloor,
-	"nats-always":            newNATSAlways,
-	"nats-always-atomic":     func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAtomic) },
-	"nats-always-confirmed":  func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsSure) },
-	"nats-always-one-stream": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsOne) },
-	"nats-default":           func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsDefault) },
+	"queend":           newQueend,
+	sqsName:            newQueendSQS,
+	BeforeName:         newBefore,
+	"queend-ephemeral": ephemeralMailboxes.newSystem,
+	"queend-durable":   durableMailboxes.newSystem,
+	"nats-core":        newNATSCalls,
+	"floor":            newFloor,
+	"nats-always":      newNATSAlways,
+	"nats-always-atomic": func(_ *Factory, dir string, s load.Shape) (load.System, error) {
+		return newNATS(dir, natsAtomic)
+	},
+	"nats-default": func(_ *Factory, dir string, s load.Shape) (load.System, error) {
+		return newNATS(dir, natsDefault)
+	},
 	"queend-3": func(w *Factory, dir string, s load.Shape) (load.System, error) {
 		return newQueendCluster(w, dir, s, "leader")
 	},

@@ -26,7 +26,6 @@ type natsMode struct {
 	atomic bool // a batch is one atomic batch, not many messages in flight
 
 	confirmed bool // consumers wait until the server confirms their acks
-	one       bool // all partitions are subjects of one stream
 
 	replicas int // of each stream; 0 means one server
 
@@ -38,7 +37,6 @@ var (
 	natsAlways  = natsMode{always: true}
 	natsSure    = natsMode{always: true, confirmed: true}
 	natsAtomic  = natsMode{always: true, atomic: true}
-	natsOne     = natsMode{always: true, atomic: true, one: true}
 	natsDefault = natsMode{}
 )
 
@@ -48,9 +46,6 @@ const natsStreams = 8
 
 // streams is how many there are in this mode.
 func (m natsMode) streams() int {
-	if m.one {
-		return 1
-	}
 	return cmp.Or(m.hashed, natsStreams)
 }
 

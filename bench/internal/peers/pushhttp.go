@@ -90,8 +90,6 @@ func formOf(s load.Shape) requestForm {
 	return f
 }
 
-var duplicateWord = []byte(`"status":"duplicate"`)
-
 // prepare builds the request template.
 func (h *HTTPProducer) prepare(queue string, payload []byte, batch int) {
 	h.size = len(payload)
@@ -122,25 +120,16 @@ func (h *HTTPProducer) prepare(queue string, payload []byte, batch int) {
 	}
 }
 
+// Push pushes the items and checks that all of them get the same verdict.
 func (h *HTTPProducer) Push(items []load.Slot, at int64) error {
-	return h.expect(h.form.verdict, items, at+int64(h.form.delay))
-}
-
-// Repeat pushes items that are stored already, and checks that each is reported as a duplicate.
-func (h *HTTPProducer) Repeat(items []load.Slot) error {
-	return h.expect(duplicateWord, items, 0)
-}
-
-// expect pushes the items and checks that all of them get the same verdict.
-func (h *HTTPProducer) expect(verdict []byte, items []load.Slot, at int64) error {
-	status, body, err := h.send(items, at)
+	status, body, err := h.send(items, at+int64(h.form.delay))
 	if err != nil {
 		return err
 	}
 	if status != h.form.status {
 		return &client.StatusError{Request: "POST " + h.form.path, Status: status, Body: string(body)}
 	}
-	if bytes.Count(body, verdict) != len(items) {
+	if verdict := h.form.verdict; bytes.Count(body, verdict) != len(items) {
 		return fmt.Errorf("a push of %d that must all have %s was answered %d: %.300s", len(items), verdict, status, body)
 	}
 	return nil

@@ -66,12 +66,7 @@ type Job struct {
 	Data            json.RawMessage
 }
 
-// Complete acks jobs, and returns how many of the acks were rejected.
-func Complete(ctx context.Context, c *client.Caller, jobs []Job) (rejected int, err error) {
-	return Settle(ctx, c, jobs, func(int) string { return `"status":"completed"` })
-}
-
-// Settle is Complete with other fields for the outcome of each job.
+// Settle acks jobs, each with the fields that outcome returns, and returns how many of the acks were rejected.
 func Settle(ctx context.Context, c *client.Caller, jobs []Job, outcome func(i int) string) (rejected int, err error) {
 	var results json.RawMessage
 	err = c.Ask(ctx, "POST", "/api/v1/ack/batch", ackBody(jobs, outcome), 200, &results)
