@@ -239,6 +239,8 @@ type ImportedLetter struct {
 	LastError     string          `json:"lastError,omitempty"`
 	Priority      int             `json:"priority,omitempty"`
 	OriginalID    string          `json:"originalId,omitempty"`
+
+	OriginalTransactionID string `json:"originalTransactionId,omitempty"`
 }
 
 // Import creates groups, cursors and dead letters in a queue.

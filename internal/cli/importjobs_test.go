@@ -155,3 +155,22 @@ func TestABackupKeepsOpenJobsWithTheirLeases(t *testing.T) {
 	to.broker.Tick()
 	assert.DeepEqual(t, to.workJobs(everyJob), open)
 }
+
+func TestARetriedJobKeepsItsIDOverAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.do("queue configure q -create -jobs retryLimit=0")
+	fail := func() { from.stdoutWithInput(exit.OK, from.do("pop q -json"), "ack", "-status", "failed") }
+	for _, id := range []string{"dead", "waiting"} {
+		from.do("push q -id " + id + " 1")
+		fail()
+		from.do("job retry q " + id)
+		if id == "dead" {
+			fail()
+		}
+	}
+	to.importLines(from.do("export"))
+	to.contains(to.do("pop q -json"), `"originalTransactionId":"waiting"`)
+	to.do("job retry q dead")
+	to.contains(to.do("pop q -json"), `"originalTransactionId":"dead"`)
+}

@@ -48,6 +48,8 @@ type exportLine struct {
 	Priority      int             `json:"priority,omitempty"`
 	OriginalID    string          `json:"originalId,omitempty"`
 
+	OriginalTransactionID string `json:"originalTransactionId,omitempty"`
+
 	Annotations map[string]string `json:"annotations,omitempty"` // of a queue
 
 	// See exportdone.go.
@@ -446,7 +448,7 @@ func messageLine(queue, partition string, rec *client.Record) exportLine {
 	return exportLine{
 		Kind: "message", Queue: queue, Partition: partition, TransactionID: rec.TransactionID, Payload: rec.Payload,
 		Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time, Priority: rec.Priority, ExpiresAt: rec.ExpiresAt,
-		OriginalID: rec.OriginalID,
+		OriginalID: rec.OriginalID, OriginalTransactionID: rec.OriginalTransactionID,
 	}
 }
 
@@ -494,7 +496,7 @@ func (e *exporter) deadLetters(queue string) error {
 			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
 			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,
 			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer, LastError: d.LastError, Priority: d.Priority,
-			OriginalID: d.OriginalID,
+			OriginalID: d.OriginalID, OriginalTransactionID: d.OriginalTransactionID,
 		}); err != nil {
 			return err
 		}

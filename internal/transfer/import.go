@@ -362,6 +362,7 @@ func (m *importer) addDeadLetter(v *exportLine, size int) error {
 		ID: v.ID, Partition: v.Partition, ConsumerGroup: v.Group, TransactionID: v.TransactionID, Producer: v.Producer,
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
 		LastError: v.LastError, Priority: v.Priority, OriginalID: v.OriginalID, Payload: m.withinDepth(v.Payload),
+		OriginalTransactionID: v.OriginalTransactionID,
 	}
 	if v.Offset != nil {
 		l.Offset = m.partition(v.Queue, v.Partition).stored.translate(*v.Offset)

@@ -17,7 +17,8 @@ import (
 // message is an exported message as the broker imports it.
 type message struct {
 	client.Item
-	OriginalID string `json:"originalId,omitempty"`
+	OriginalID            string `json:"originalId,omitempty"`
+	OriginalTransactionID string `json:"originalTransactionId,omitempty"`
 
 	Offset    *int64   `json:"offset,omitempty"`
 	Time      string   `json:"time,omitempty"`
@@ -132,7 +133,7 @@ func (m *importer) hasSeen(id uint64) bool {
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
 	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
-	msg.OriginalID, msg.Cancelled = v.OriginalID, v.Cancelled
+	msg.OriginalID, msg.OriginalTransactionID, msg.Cancelled = v.OriginalID, v.OriginalTransactionID, v.Cancelled
 	if _, valid := consume.ParseTime(v.Time); !valid { // another tool may have written the line
 		msg.Time = ""
 	}

@@ -110,7 +110,8 @@ type importedLetter struct {
 	Attempts  int64           `json:"attempts,omitempty"`
 	Enqueued  httpx.Time      `json:"enqueuedAt,omitempty"`
 
-	OriginalID uuid `json:"originalId,omitempty" schema:"string"`
+	OriginalID    uuid  `json:"originalId,omitempty" schema:"string"`
+	OriginalTxnID txnID `json:"originalTransactionId,omitempty" schema:"string"`
 }
 
 func (l importedLetter) Check() (admin.ImportLetter, error) {
@@ -118,7 +119,8 @@ func (l importedLetter) Check() (admin.ImportLetter, error) {
 		ID: queend.ID(l.ID), Partition: l.Partition, Group: l.Group, Offset: queend.NoOffset, TxnID: l.TxnID,
 		Producer: (*string)(l.Producer), Payload: l.Payload, Error: string(l.Error),
 		LastError: string(l.LastError), Retries: l.Retries, Attempts: l.Attempts, Enqueued: int64(l.Enqueued),
-		Priority: uint8(l.Priority), Headers: header.AddOriginalID(l.Headers, queend.ID(l.OriginalID)),
+		Priority: uint8(l.Priority), Headers: l.Headers,
+		Origin: header.Origin{ID: queend.ID(l.OriginalID), TxnID: l.OriginalTxnID},
 	}
 	if l.Priority < 0 || l.Priority > state.MaxPriority {
 		return out, fmt.Errorf("priority must be a whole number from 0 to %d", state.MaxPriority)

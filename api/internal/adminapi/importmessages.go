@@ -28,6 +28,8 @@ type exportedMessage struct {
 	TTLSeconds int64           `json:"ttlSeconds,omitempty"`
 	OriginalID uuid            `json:"originalId,omitempty" schema:"string"`
 
+	OriginalTxnID txnID `json:"originalTransactionId,omitempty" schema:"string"`
+
 	Offset    *int64     `json:"offset,omitempty"`
 	Time      httpx.Time `json:"time,omitempty"`
 	Done      groupNames `json:"done,omitempty"`
@@ -45,7 +47,7 @@ func (m exportedMessage) Check() (admin.ImportMessage, error) {
 		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After), Cancelled: m.Cancelled,
 	}
 	out.Queue, out.Partition, out.TxnID, out.Payload = m.Queue, m.Partition, m.TxnID, m.Payload
-	out.Headers = header.AddOriginalID(m.Headers, queend.ID(m.OriginalID))
+	out.Headers, out.Origin = m.Headers, header.Origin{ID: queend.ID(m.OriginalID), TxnID: m.OriginalTxnID}
 	out.Options.Priority = int32(min(m.Priority, math.MaxInt32)) // the broker checks the range
 	out.Options.TTLSeconds = int32(min(m.TTLSeconds, math.MaxInt32))
 	if m.Offset != nil {

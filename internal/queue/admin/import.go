@@ -11,6 +11,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -70,6 +71,7 @@ type ImportLetter struct {
 	TxnID     []byte
 	Producer  *string
 	Headers   []byte // a JSON object, checked; nil: none
+	Origin    header.Origin
 	Payload   []byte // JSON, verbatim
 	Priority  uint8
 	Error     string
@@ -93,7 +95,7 @@ type Imported struct {
 //
 // A *Refusal changes nothing. It has CodeNotFound, CodeMaintenance, or a code of a push or of OverrideKey.
 func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
-	size, err := in.check()
+	size, err := in.check(svc)
 	if err != nil {
 		return Imported{}, err
 	}
@@ -180,8 +182,8 @@ func (svc *Service) encryptLetters(in *Import) [][]byte {
 	return envelopes
 }
 
-// check rejects overlong names and ids, and returns the bytes to charge to the write budget.
-func (in *Import) check() (size int64, err error) {
+// check rejects overlong names and ids, completes the import, and returns the bytes to charge to the write budget.
+func (in *Import) check(svc *Service) (size int64, err error) {
 	for i := range in.Groups {
 		g := &in.Groups[i]
 		g.Name = state.OrQueueMode(g.Name)
@@ -201,9 +203,10 @@ func (in *Import) check() (size int64, err error) {
 		if err := engine.CheckNames(in.Queue, l.Partition, l.Group); err != nil {
 			return 0, err
 		}
-		if len(l.TxnID) > produce.MaxTxnBytes {
+		if max(len(l.TxnID), len(l.Origin.TxnID)) > produce.MaxTxnBytes {
 			return 0, errLongTxnID
 		}
+		l.Headers = svc.withOrigin(l.Headers, l.Origin)
 		size += int64(len(l.Payload) + len(l.Headers) + len(l.TxnID) + len(l.Error) + 128)
 	}
 	for _, k := range in.FlowKeys {
@@ -420,4 +423,12 @@ func refusalOfKey(key string, err error) error {
 		return engine.Refuse(refusal.Code, fmt.Sprintf("flow key %.200q: %s", key, refusal.Text))
 	}
 	return err
+}
+
+// withOrigin returns the headers to store for an imported message or dead letter.
+func (svc *Service) withOrigin(own []byte, origin header.Origin) []byte {
+	if !svc.engine.IsUpgraded() { // an older member of a cluster could not read it
+		origin.TxnID = nil
+	}
+	return header.AddOrigin(own, origin)
 }

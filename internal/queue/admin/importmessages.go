@@ -9,6 +9,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/queue/delivery"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -29,6 +30,7 @@ type MessageImport struct {
 // ImportMessage is an exported message. It keeps its partition, and has no delay.
 type ImportMessage struct {
 	produce.PushItem
+	Origin    header.Origin
 	Offset    queend.Offset // in the source, or queend.NoOffset
 	Time      int64         // of its push there, as wall time in microseconds; 0: not known
 	Done      []string      // the groups that have completed it; those that the queue lacks are ignored
@@ -56,7 +58,7 @@ type ImportedMessage struct {
 // ImportMessages stores the messages that their partitions lack. The same record marks them as done for the groups
 // that have completed them, so that no worker gets them in between. It also returns how many cursors that has created.
 func (svc *Service) ImportMessages(ctx context.Context, in MessageImport) ([]ImportedMessage, int, error) {
-	size, err := in.check()
+	size, err := in.check(svc)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -112,8 +114,8 @@ func (svc *Service) matchMissed(in *MessageImport) {
 // maxImportedMarks bounds the cursors that one hold of the lock changes.
 const maxImportedMarks = 50_000
 
-// check rejects overlong names and ids, and returns the bytes to charge to the write budget.
-func (in *MessageImport) check() (size int64, err error) {
+// check rejects overlong names and ids, completes the messages, and returns the bytes to charge to the write budget.
+func (in *MessageImport) check(svc *Service) (size int64, err error) {
 	if len(in.Messages) > MaxImportedMessages {
 		return 0, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("more than %d messages", MaxImportedMessages))
 	}
@@ -134,9 +136,10 @@ func (in *MessageImport) check() (size int64, err error) {
 				return 0, err
 			}
 		}
-		if len(m.TxnID) > produce.MaxTxnBytes {
+		if max(len(m.TxnID), len(m.Origin.TxnID)) > produce.MaxTxnBytes {
 			return 0, errLongTxnID
 		}
+		m.Headers = svc.withOrigin(m.Headers, m.Origin)
 		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)))
 		size += int64((64 + len(m.TxnID)) * len(m.Cancelled))
 	}
