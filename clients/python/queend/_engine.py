@@ -25,6 +25,7 @@ POP_SLACK_SECONDS = 10  # a pop that takes this much longer than its wait has a 
 HANG_UP_SECONDS = 0.25  # a shutdown waits this long for a response that may be on its way
 BLAME_SECONDS = 0.15  # a failure waits this long for a shutdown, whose signal may have reached a child first
 UNWIND_SECONDS = 1  # a handler that was told to stop has this long to end
+BLOCKED_LEASES = 10  # an event loop that is blocked for this many leases hangs, unless a timeout allows more
 HAND_BACK_SECONDS = 5  # after that, a shutdown with a grace period waits this long for the acks
 
 
@@ -155,21 +156,33 @@ class Engine:
             self._watch_loop(now)
 
     def _watch_loop(self, now: float) -> None:
-        """Probes the event loop while a handler on it is out of time.
+        """Probes the event loop while it has handlers, and stops the worker if it stays blocked.
 
-        The grace of that handler begins when the loop has delivered its cancel, as others may have held it up.
+        The grace of a handler that is out of time begins when the loop has delivered its cancel, as others may have
+        held it up.
         """
-        late = [delivery for delivery in self._running | self._stuck if now >= delivery.deadline and delivery.loop]
-        if late and (loop := late[0].loop):
-            self._loop_watch.probe(loop, lambda: _begin_grace(late))
-        seconds = self._settings.lease_seconds
-        if self._loop_watch.silence(now) < seconds:
+        on_loop = [delivery for delivery in self._running | self._stuck if delivery.loop]
+        if not on_loop or not (loop := on_loop[0].loop):
             return
-        queue = self._settings.queue.name
+        late = [delivery for delivery in on_loop if now >= delivery.deadline]
+        self._loop_watch.probe(loop, lambda: _begin_grace(late))
+        silence = self._loop_watch.silence(now)
+        seconds = self._settings.lease_seconds
+        if late and min(silence, now - min(delivery.deadline for delivery in late)) >= seconds:
+            self._leave_loop(late, f"is still blocked {seconds} seconds after a timeout")
+        elif silence >= BLOCKED_LEASES * seconds:
+            # If the loop is in a task that a handler has started, any of them may be the cause.
+            blocking = [delivery for delivery in on_loop if delivery.blocks_loop()]
+            suspects = blocking or [delivery for delivery in on_loop if delivery.started]
+            if not any(now < delivery.deadline < math.inf for delivery in suspects):
+                self._leave_loop(suspects, f"has been blocked for {silence:.0f} seconds")
+
+    def _leave_loop(self, failed: list[Delivery], problem: str) -> None:
+        """Stops the worker. It fails some jobs of the blocked loop, and hands back the others."""
         if not self._failure:
-            self._fail(WorkerStuck(f"the event loop of {queue!r} is still blocked {seconds} seconds after a timeout"))
+            self._fail(WorkerStuck(f"the event loop of {self._settings.queue.name!r} {problem}"))
         for delivery in list(self._running):
-            if delivery in late:
+            if delivery in failed:
                 self._give_up(delivery, self._stuck)
             elif delivery.loop and delivery.close():
                 delivery.stop("shutdown")

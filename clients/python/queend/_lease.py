@@ -82,6 +82,10 @@ class Delivery:
             self.deadline = min(lease.limit, now + (timeout or math.inf))
             return True
 
+    def blocks_loop(self) -> bool:
+        """Reports whether its async handler is running at this moment, instead of awaiting something."""
+        return bool(getattr(self.work, "cr_running", False))
+
     def close(self) -> bool:
         """Reports whether this was the first call, whose caller decides the outcome."""
         with self.lease.lock:

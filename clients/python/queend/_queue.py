@@ -78,7 +78,7 @@ class QueueRef:
 
     def delete_dead_letter(self, id: str) -> None:
         _checks.text("id", id, required=True)
-        self.transport.request(Request(route("dlq", id), "success", method="DELETE"), repeatable=False)
+        self.transport.request(Request(route("dlq", id), "dlqId", method="DELETE"), repeatable=False)
 
     def pages(self, state: str) -> Iterator[list[JobStatus[Any]]]:
         """Returns the jobs in a state. Each step of the iterator makes one request."""

@@ -14,6 +14,7 @@ from opentelemetry import baggage, context, trace
 from opentelemetry.sdk.trace import TracerProvider
 
 import queend
+from queend import _engine
 
 
 def test_the_end_of_a_handler_decides_the_outcome(jobs, work, caplog):
@@ -455,6 +456,49 @@ def test_a_handler_that_blocks_the_loop_for_ever_ends_its_worker(jobs, when):
             worker.stop(0)
     assert "at hang (" in str(failure_of(hung))
     assert [other.status().state for other in others] == ["retrying"] * 2
+
+
+@pytest.mark.parametrize("where", ["handler", "task"])
+def test_a_loop_that_stays_blocked_ends_its_worker_without_any_timeout(jobs, monkeypatch, where):
+    monkeypatch.setattr(_engine, "BLOCKED_LEASES", 1)
+    waiting = asyncio.Event()
+    release = threading.Event()
+
+    async def block():
+        release.wait()
+
+    async def hang(job):
+        await waiting.wait()
+        await (block() if where == "handler" else asyncio.create_task(block()))
+
+    async def wait(job):
+        waiting.set()
+        await asyncio.sleep(60)
+
+    worker = jobs.worker({"hang": queend.Handler(hang, retries=0), None: wait}, lease_seconds=2)
+    other = jobs.push(1)
+    hung = jobs.push(1, name="hang")
+    with ThreadPoolExecutor() as pool:
+        try:
+            assert isinstance(pool.submit(worker.run).exception(10), queend.WorkerStuck)
+        finally:
+            release.set()
+            worker.stop(0)
+    assert "at hang (" in str(failure_of(hung))
+    assert other.status().state == "retrying"
+    assert ("TimeoutError" in str(other.status().error)) == (where == "task")
+
+
+def test_a_handler_may_block_the_loop_until_its_own_timeout(jobs, work, monkeypatch):
+    monkeypatch.setattr(_engine, "BLOCKED_LEASES", 0.2)
+
+    async def block(job):
+        time.sleep(1.5)
+        return "done"
+
+    work(worker := jobs.worker({None: queend.Handler(block, retries=0, timeout=20)}, lease_seconds=2))
+    assert [handle.result(20) for handle in jobs.push_many(range(2))] == ["done"] * 2
+    assert not worker._done.done()
 
 
 def test_async_work_that_ends_late_because_others_block_the_loop_is_completed(jobs, work):
