@@ -114,12 +114,10 @@ func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (i
 	switch out, err := post[renewal](ctx, c, true, api("lease", leaseID, "extend"), body); {
 	case err != nil:
 		return 0, err
-	case out.Renewed == nil:
-		return 0, errNotTheBroker
-	case *out.Renewed == 0:
+	case out.Renewed == 0:
 		return 0, &Error{Status: http.StatusOK, Text: textLeaseLost}
 	default:
-		return *out.Renewed, nil
+		return out.Renewed, nil
 	}
 }
 

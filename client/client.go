@@ -165,23 +165,6 @@ type response struct {
 	status int
 }
 
-// checkOrigin returns a foreign [Error] for a success that cannot come from the API, such as a proxy's login page.
-func (r response) checkOrigin(path string) error {
-	if r.status == http.StatusNoContent || !strings.HasPrefix(path, "/api/") {
-		return nil
-	}
-	if text := bytes.TrimSpace(r.body); len(text) > 1 {
-		if ends := string([]byte{text[0], text[len(text)-1]}); ends == "{}" || ends == "[]" {
-			return nil
-		}
-	}
-	return r.foreign()
-}
-
-func (r response) foreign() error {
-	return &Error{Status: r.status, Text: errNotTheBroker.Error(), Foreign: true}
-}
-
 // decode unmarshals the body into out. An empty body leaves out unchanged.
 func (r response) decode(method, path string, out any) error {
 	if len(r.body) == 0 {
@@ -258,7 +241,7 @@ func post[T any](ctx context.Context, c *Client, repeatable bool, path string, b
 
 // once makes one attempt. wait is the delay after which the broker asks for a retry, or
 // 0 if it does not.
-func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait time.Duration, err error) {
+func (c *Client) once(req *http.Request, path string, sendOnce bool) (reply response, wait time.Duration, err error) {
 	resp, err := c.do(req, sendOnce)
 	if err != nil {
 		return response{}, 0, err
@@ -269,7 +252,11 @@ func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait ti
 		if err != nil {
 			return response{}, 0, err
 		}
-		return response{resp.Header, text, resp.StatusCode}, 0, nil
+		reply = response{resp.Header, text, resp.StatusCode}
+		if err := reply.checkOrigin(req.Method, path); err != nil {
+			return response{}, 0, err
+		}
+		return reply, 0, nil
 	}
 	failure := parseError(resp, text) // the status counts even when its body was cut off
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.

@@ -138,11 +138,11 @@ func TestCL17_OnlyACodeThatSaysNothingWasDoneMakesAnyRequestSafeToRepeat(t *test
 					w.Header().Set("Retry-After", "1")
 					refuse(w, http.StatusServiceUnavailable, code, `{"error":"e","code":"`+code+`"}`)
 				} else {
-					w.WriteHeader(http.StatusNoContent)
+					http.Error(w, `{"transactionId":"t"}`, http.StatusOK)
 				}
 			})
 			c.verbatim, c.after = verbatim, func(time.Duration) <-chan time.Time { return time.After(0) }
-			err := c.Post(t.Context(), "/api/v1/transaction", struct{}{}, nil)
+			err := c.Post(t.Context(), "/api/v1/transaction", struct{}{}, new(any))
 			if calls != wantCalls || (err == nil) != (calls == 2) || !verbatim && err != nil && !errors.Is(err, ErrOutcomeUnknown) {
 				t.Errorf("%s, verbatim %v: %v after %d calls", code, verbatim, err, calls)
 			}

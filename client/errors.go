@@ -39,8 +39,6 @@ var (
 // have carried it out. The error also wraps the failure of the last attempt.
 var ErrOutcomeUnknown = errors.New("the broker may have carried out the request")
 
-var errNotTheBroker = errors.New("the response is not that of a broker")
-
 const (
 	codeRejectedAck        = "rejected_ack"
 	codePrecondition       = "kv_precondition"

@@ -47,7 +47,7 @@ func (ref JobRef) check() error {
 }
 
 // callJob makes a request to the route of a job, or to that of an action below it.
-func callJob[T Job | progressStored](
+func callJob[T any](
 	ctx context.Context, c *Client, ref JobRef, repeatable bool, action string, body any,
 ) (out T, err error) {
 	if err := ref.check(); err != nil {
@@ -64,24 +64,7 @@ func callJob[T Job | progressStored](
 	if err == nil {
 		err = reply.decode(method, path, &out)
 	}
-	if err != nil || fromBroker(out) {
-		return out, err
-	}
-	if method == http.MethodGet {
-		return out, reply.foreign()
-	}
-	return out, fmt.Errorf("%w: %w", ErrOutcomeUnknown, reply.foreign())
-}
-
-// progressStored is the response to the progress of a job.
-type progressStored struct{ Cancelled *bool }
-
-// fromBroker reports whether a response has a member that the broker always sends.
-func fromBroker(response any) bool {
-	if job, ok := response.(Job); ok {
-		return job.State != "" || len(job.Groups) > 0
-	}
-	return response.(progressStored).Cancelled != nil
+	return out, err
 }
 
 // Job looks up a job. If the broker does not know it, the error matches [ErrNotFound].
@@ -228,6 +211,6 @@ func (c *Client) SetJobProgress(
 	ctx context.Context, ref JobRef, leaseID string, progress any,
 ) (cancelled bool, err error) {
 	body := map[string]any{"leaseId": leaseID, "progress": progress}
-	out, err := callJob[progressStored](ctx, c, ref, true, "progress", body)
-	return err == nil && *out.Cancelled, err
+	out, err := callJob[struct{ Cancelled bool }](ctx, c, ref, true, "progress", body)
+	return out.Cancelled, err
 }

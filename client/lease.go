@@ -98,9 +98,6 @@ func (c *Client) renewOnce(ctx context.Context, l *heldLease, timeout time.Durat
 	if err != nil {
 		return err
 	}
-	if out.Renewed == nil {
-		return errNotTheBroker
-	}
 	l.noteLosses(out)
 	l.noteCancels(out)
 	l.expiry.Store(new(sent.Add(l.length)))
@@ -109,7 +106,7 @@ func (c *Client) renewOnce(ctx context.Context, l *heldLease, timeout time.Durat
 
 // renewal is the response to an extension.
 type renewal struct {
-	Renewed *int
+	Renewed int
 	Lost    []string `json:"lostPartitionIds"`
 
 	Cancelled []struct{ TransactionID, PartitionID string }

@@ -65,7 +65,7 @@ func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []b
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req, false)
+		reply, wait, err := c.once(req, path, false)
 		if neverSent(err) {
 			c.urls.leave(address) // for the next call
 		}
@@ -99,10 +99,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req, !repeatable && method == http.MethodGet)
-		if err == nil {
-			err = reply.checkOrigin(path)
-		}
+		reply, wait, err := c.once(req, path, !repeatable && method == http.MethodGet)
 		if err == nil {
 			return reply, nil
 		}

@@ -102,8 +102,6 @@ func (c *Client) commit(ctx context.Context, t Transaction, onDuplicate string) 
 	case out.Failure == codePrecondition:
 		out.Index -= len(t.Acks) + len(t.Items) // the broker counts those first
 		return Committed{}, &out.PreconditionError
-	case !out.Success && out.Failure == "":
-		return Committed{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, errNotTheBroker)
 	case !out.Success:
 		return Committed{}, &Error{Status: http.StatusOK, Code: out.Failure, Text: out.Text}
 	}

@@ -38,7 +38,7 @@ func newMoved(t *testing.T, status int) *moved {
 		body, err := io.ReadAll(r.Body)
 		assert.Check(t, err)
 		m.arrived <- strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.URL.Path, body))
-		fmt.Fprint(w, `{"status":"healthy"}`)
+		fmt.Fprint(w, `{"status":"healthy","messages":[]}`)
 	}))
 	t.Cleanup(s.Close)
 	m.url = s.URL

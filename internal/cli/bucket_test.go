@@ -146,9 +146,9 @@ func TestTheCommandsShowWhatIsOffloaded(t *testing.T) {
 	s.contains(s.stderrOf(exit.Failure, "bucket", "status"), "offloading: denied")
 	s = answering(`{"enabled":true}`)
 	s.contains(s.stdoutOf(exit.Failure, "bucket", "status"), "waiting for a base")
-	s = answering(`{"offload":{"files":2}}`)
+	s = answering(`{"enabled":false,"offload":{"files":2}}`)
 	s.contains(s.stderrOf(exit.Empty, "bucket", "status"), "still in the data directory")
-	s = answering(`{"name":"q","options":{},"retainedBytes":4096,"offloadedBytes":3072}`)
+	s = answering(`{"name":"q","options":{},"queues":[],"retainedBytes":4096,"offloadedBytes":3072}`)
 	s.contains(s.stdoutOf(exit.OK, "queue", "show", "q"), "offloaded", "3.0 KiB")
 }
 

@@ -109,7 +109,9 @@ func TestCommandsReadTheirVariablesAsEnvFilesLeaveThem(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer a.b.c" {
 			w.WriteHeader(http.StatusUnauthorized)
+			return
 		}
+		http.Error(w, `{"queues":[]}`, http.StatusOK)
 	}))
 	defer server.Close()
 	file := fileWith(t, filepath.Join(t.TempDir(), "token"), "a.b.c\r\n")

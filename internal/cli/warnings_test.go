@@ -14,7 +14,7 @@ import (
 func TestEachWarningOfTheBrokerIsPrintedOnce(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header()["X-Queen-Warning"] = []string{`"a" is ignored`, "tab\there", `"a" is ignored`}
-		fmt.Fprint(w, `{"status":"healthy"}`)
+		fmt.Fprint(w, `{"status":"healthy","queues":null,"timeRange":{}}`)
 	}))
 	defer s.Close()
 	const want = "queend: the broker warns: \"a\" is ignored\nqueend: the broker warns: tab\\there\n"
