@@ -17,6 +17,7 @@ type pushedItem struct {
 	DelayMS     *float64    `json:"delayMs,omitempty"`
 	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
 	Preset      *string     `json:"preset,omitempty" enum:"jobs"`
+	Replace     *bool       `json:"replace,omitempty"`
 }
 
 // txnItem is a message in a transaction. Without a payload it is {}.
@@ -33,6 +34,7 @@ type txnItem struct {
 	DelayMS     *float64    `json:"delayMs,omitempty"`
 	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
 	Preset      *string     `json:"preset,omitempty" enum:"jobs"`
+	Replace     *bool       `json:"replace,omitempty"`
 }
 
 type pushBody struct {

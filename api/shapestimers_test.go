@@ -24,6 +24,7 @@ type timerOperation struct {
 	Cron      *string     `json:"cron,omitempty"`
 	TimeZone  *string     `json:"timeZone,omitempty"`
 	Preset    *string     `json:"preset,omitempty" enum:"jobs"`
+	Follow    *bool       `json:"follow,omitempty"`
 }
 
 type timerResults struct {
@@ -59,6 +60,7 @@ type pendingTimer struct {
 	Headers   object    `json:"headers,omitempty"`
 	Priority  int64     `json:"priority,omitempty"`
 	TTL       int64     `json:"ttlSeconds,omitempty"`
+	Follow    bool      `json:"follow,omitempty"`
 	Cron      string    `json:"cron,omitempty"`
 	TimeZone  string    `json:"timeZone,omitempty"`
 }

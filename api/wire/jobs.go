@@ -18,8 +18,8 @@ const (
 	JobFailed    JobState = "failed" // it has no retries left
 	JobExpired   JobState = "expired"
 	JobCancelled JobState = "cancelled"
-	JobSkipped   JobState = "skipped" // a seek, a skip or a filter has passed it
-	JobDone      JobState = "done"    // the group has passed it, and nothing says why
+	JobSkipped   JobState = "skipped" // a seek, a skip or a filter has passed it, or it was removed
+	JobDone      JobState = "done"    // it has ended before an upgrade or an import, and nothing says how
 )
 
 // Final reports whether a job in this state runs again only after a seek or a replay.
@@ -51,7 +51,8 @@ type Job struct {
 	Progress   json.RawMessage `json:"progress,omitempty"`
 	Result     json.RawMessage `json:"result,omitempty"` // not in a listing
 	Payload    json.RawMessage `json:"payload,omitempty"`
-	Incomplete bool            `json:"incomplete,omitempty"` // the response had no room for those three
+	History    []JobAttempt    `json:"history,omitempty"`    // if it was asked for
+	Incomplete bool            `json:"incomplete,omitempty"` // the response had no room for those four
 
 	// Message is the job's message, or its last replay, for as long as the queue retains it.
 	Message      JobMessage `json:"message,omitzero"`
@@ -60,6 +61,24 @@ type Job struct {
 
 	// Groups is set by a cancel, for each group that it concerns. The document has it in CancelledJob.
 	Groups []JobOfGroup `json:"groups,omitempty" schema:"-"`
+}
+
+// JobAttempt is one delivery of a job.
+type JobAttempt struct {
+	Attempt   int64  `json:"attempt"` // from 1; a retry of a dead letter begins anew
+	Outcome   string `json:"outcome,omitempty" enum:"running completed failed postponed lost"`
+	StartedAt string `json:"startedAt" schema:"time"`
+	EndedAt   string `json:"endedAt,omitempty" schema:"time"`
+	Worker    string `json:"worker,omitempty"`
+	Error     string `json:"error,omitempty"`
+
+	Log []JobLogLine `json:"log,omitempty"`
+}
+
+// JobLogLine is a line that the worker of an attempt has logged.
+type JobLogLine struct {
+	At   string `json:"at" schema:"time"`
+	Line string `json:"line"`
 }
 
 // JobMessage is where the routes of messages find a job, or its last replay.

@@ -268,7 +268,7 @@ func TestAGroupThatConflatesGetsTheNewestMessageThatIsNotCancelledJ6(t *testing.
 	got := popped{r: r, PopResult: r.popReq(conflate)}
 	got.want("c").ack("c=completed")
 	r.popAs("g", 1).want("")
-	r.statesFor("g", "a=done b=cancelled c=done d=done e=cancelled")
+	r.statesFor("g", "a=skipped b=cancelled c=completed d=cancelled e=cancelled")
 	assert.Equal(t, r.depthOfGroup("g").Pending, int64(0))
 }
 
@@ -286,9 +286,9 @@ func TestAGroupThatConflatesGetsPastAnyNumberOfCancelsJ6(t *testing.T) {
 	assert.Equal(t, r.depthOfGroup("g").Pending, int64(0))
 }
 
-func TestAnAckKeepsTheOutcomesOfABoundedNumberOfCancelsJ2(t *testing.T) {
+func TestAConflatedAckRecordsAnyNumberOfCancelsJ2(t *testing.T) {
 	r := newRig(t)
-	cancelled := series("c", 4200)
+	cancelled := series("c", 9000)
 	r.pushTo("q", "", append(cancelled, "z")...)
 	for _, name := range cancelled {
 		r.cancel("", name)
@@ -296,20 +296,20 @@ func TestAnAckKeepsTheOutcomesOfABoundedNumberOfCancelsJ2(t *testing.T) {
 	conflate := func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
 	got := popped{r: r, PopResult: r.popReq(conflate)}
 	got.want("z").ack("z=completed")
-	r.statesFor("g", "c100=cancelled c4150=done")
+	r.statesFor("g", "c100=cancelled c8999=cancelled")
 }
 
-func TestTheCancelsBeyondThatBoundDoNotReadCompletedJ2(t *testing.T) {
+func TestALateAckRecordsAnyNumberOfCancelsJ2(t *testing.T) {
 	r := newRig(t)
-	cancelled := series("c", 4200)
+	cancelled := series("c", 9000)
 	r.pushTo("q", "", append(cancelled, "z")...)
-	got := r.pop(4201)
+	got := r.pop(9001)
 	for _, name := range cancelled {
 		r.cancel("", name)
 	}
 	r.pass(301 * state.Second)
 	r.ackItems(got.Group, ackCallOf(t, got.Messages[0].PartitionUUID, "", "z=completed"))
-	r.lastingStates("c100=cancelled c4150=done")
+	r.lastingStates("c100=cancelled c8999=cancelled")
 }
 
 func TestASkipTakesTheMessageThatAGroupThatConflatesWouldGetJ6(t *testing.T) {
@@ -333,7 +333,7 @@ func TestAPositionDoesNotCancelAJobThatItsTransactionCompletesJ6(t *testing.T) {
 	riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 2}}}
 	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &item}}, nil, riders)
 	r.must(err)
-	r.lastingStates("a=done") // a position leaves no certainty (J2)
+	r.lastingStates("a=completed b=skipped")
 }
 
 // Each note that an ack reads is an allocation.

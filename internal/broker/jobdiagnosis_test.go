@@ -130,7 +130,7 @@ func TestP9_TheErrorsOfJobsAreEncryptedAndCheckedForTheirKey(t *testing.T) {
 	r.checkpointed(true)
 	dump := r.dumpAll()
 	assert.Assert(t, strings.Contains(dump, "{failures 1}") && !strings.Contains(dump, "boom"))
-	assert.Equal(t, int(r.checkKeys(0).ByKey[0].Count), 5+1)
+	assert.Equal(t, int(r.checkKeys(0).ByKey[0].Count), 5+2) // the error is in the history too
 }
 
 func TestP9_ARemovedJobDoesNotCountAsFailing(t *testing.T) {

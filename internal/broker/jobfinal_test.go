@@ -121,7 +121,7 @@ func TestAJobThatASeekHasBroughtBeforeItsGroupsStartIsNotSkippedJ2(t *testing.T)
 		r.must(err)
 		r.pushTo("q", "", "c")
 		r.popAs("g", 1).want("c").ack("c=completed")
-		r.statesFor("g", "c=done")
+		r.statesFor("g", "c=completed")
 	})
 }
 
@@ -131,10 +131,11 @@ func TestAPositionBeyondTheEndCompletesNoJobJ2(t *testing.T) {
 	riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 9}}}
 	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, riders)
 	r.must(err)
+	r.states("a=skipped")
 	r.runFor(2 * state.Day)
 	r.runFor(2 * state.Day)
 	r.pushTo("q", "", "b")
-	r.lastingStates("a=done b=done")
+	r.lastingStates("a= b=skipped")
 }
 
 func TestAnExpiredJobWithADeadLetterKeepsItsStateJ2(t *testing.T) {
@@ -157,9 +158,11 @@ func TestASeekOverHugeCancelsWritesABoundedRecordJ2(t *testing.T) {
 	for _, id := range ids {
 		r.cancel("", id)
 	}
+	before := r.b.Engine.State.TailBytes.Load()
 	r.seekJobs(admin.SeekTarget{ToEnd: true})
+	assert.Assert(t, r.b.Engine.State.TailBytes.Load()-before < 4<<20)
 	assert.Equal(t, r.job(ids[0]).State, job.State("cancelled"))
-	assert.Equal(t, r.job(ids[79]).State, job.State("done"))
+	assert.Equal(t, r.job(ids[79]).State, job.State("cancelled"))
 }
 
 func TestAPositionBehindThePushOfItsTransactionIsNotBeyondTheEndJ2(t *testing.T) {

@@ -61,6 +61,8 @@ func TestP6_APushFindsTheOriginalInAnyPriority(t *testing.T) {
 	}
 	assert.Equal(t, r.transact([]consume.TxnOp{txnPush("q", "", "a")}).Reason, "duplicate")
 	r.pass(3601 * state.Second)
+	r.wantPlaces("=~p3@0", poolItem("", "a", 7)) // it is unfinished (J11)
+	r.pop(2).want("a b").settleJobs("completed")
 	r.wantPlaces("~p7@0", poolItem("", "a", 7))
 }
 
@@ -85,7 +87,7 @@ func TestP6_DelayedAndSpooledJobsAreComparedInTheirPool(t *testing.T) {
 		items[i].Delay = &produce.Delay{Micros: state.Second}
 	}
 	r.pushJobs(poolItem("", "c", 4))
-	r.wantPlaces("later@-1 later@-1 later@-1 =~p4@0", items...)
+	r.wantPlaces("later@-1 =~p2@-1 later@-1 =~p4@0", items...)
 	r.maintenance(true)
 	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil,
 		[]produce.PushItem{poolItem("", "b", 5), poolItem("", "c", 6)})
@@ -93,7 +95,7 @@ func TestP6_DelayedAndSpooledJobsAreComparedInTheirPool(t *testing.T) {
 	r.maintenance(false)
 	r.must(r.b.Producer.DrainSpool())
 	r.fireAfter(state.Second)
-	r.pop(10).want("b c a")
+	r.pop(10).want("c b a")
 }
 
 func TestP10_AJobOfAFIFOQueueCompletesNoOther(t *testing.T) {

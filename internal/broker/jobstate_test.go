@@ -166,11 +166,11 @@ func TestAReplayedJobIsFollowedUnderEveryIDJ2(t *testing.T) {
 		}
 		r.runFor(3600 * state.Second)
 		r.runFor(3600 * state.Second)
-		r.states("b=done")
+		r.states("b=")
 	}, "resultRetentionSeconds=600")
 }
 
-func TestAnOutcomeThatMayBeGoneIsNoSuccessJ2(t *testing.T) {
+func TestAJobIsUnknownOnceItsOutcomeIsRemovedJ5(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).ack("a=failed")
 		r.pop(1).completeWith("b", `{"rows":3}`)
@@ -179,9 +179,9 @@ func TestAnOutcomeThatMayBeGoneIsNoSuccessJ2(t *testing.T) {
 		r.pop(1).ack("c=completed")
 		r.states("a=failed b=completed c=completed")
 		r.runFor(20 * state.Second)
-		r.lastingStates("a=done b=done c=completed")
+		r.lastingStates("a= b= c=completed")
 		r.settings("q", "resultRetentionSeconds=100000")
-		r.lastingStates("a=done c=completed")
+		r.lastingStates("a= c=completed")
 	}, "resultRetentionSeconds=60", "retryLimit=0", "deadLetterQueue=false", "dlqAfterMaxRetries=false")
 }
 

@@ -143,13 +143,12 @@ func (o observers) FlagsChanged() {
 }
 
 func (o observers) TimerAdded(t *state.Timer) {
-	o.b.Timers.Set(t)
+	o.b.Timers.Added(t.FiresAt(o.b.Engine.State.Clock.Offset()))
 	o.b.Jobs.Watches.TimerChanged(t.Key)
 }
 
-func (o observers) TimerRemoved(key state.Key) {
-	o.b.Timers.Removed(key)
-	o.b.Jobs.Watches.TimerChanged(key)
-}
+func (o observers) TimerRemoved(key state.Key) { o.b.Jobs.Watches.TimerChanged(key) }
+
+func (o observers) Cancelled(key *state.AnnotationKey) { o.b.Jobs.Watches.Cancelled(key) }
 
 func (o observers) ClockStepped() { o.b.Timers.ClockStepped() }

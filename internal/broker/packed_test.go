@@ -235,7 +235,8 @@ func TestChurnLeavesNothingBehind(t *testing.T) {
 			r.setFlow(state.FlowPolicy{Concurrency: 1000})
 			r.drainAs("g", nil)
 			r.drainAs("", nil)
-			r.idleFor(10 * state.Minute) // the history gets its partitions
+			r.pushOrders([]string{"first"})
+			r.idleFor(10 * state.Minute) // the history and the outcomes get their partitions
 			before := r.heldForPartitions()
 			for round := range 3 {
 				names := series(fmt.Sprint(round, "-"), 200)

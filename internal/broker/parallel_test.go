@@ -91,6 +91,9 @@ func TestAHandleNamesOneJobP5(t *testing.T) {
 func TestHandlesWorkUpToTheHighestPartitionNumberP5(t *testing.T) {
 	r := newRig(t)
 	r.settings("q", "delivery=parallel", "leaseTime=60")
+	r.pushTo("q", "", "first")
+	r.pop(1).settleJobs("retry")
+	r.pop(1).settleJobs("completed") // the outcomes have their partitions now
 	for i, number := range []queend.PartitionID{1<<32 - 1, 1 << 32, 1<<33 - 1, 1<<40 - 1} {
 		r.b.Engine.Locked(func() { r.b.Engine.State.LastPartition = number - 1 })
 		r.pushTo("q", strings.Repeat("p", i+1)+"/~", "a", "b")

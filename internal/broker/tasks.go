@@ -24,6 +24,7 @@ func (b *Broker) tasks() []engine.Task {
 		{Kind: engine.TaskMemoryCheck, Every: time.Second, Wake: e.Memory.Signal, Run: steps(b.checkMemory)},
 		{Kind: engine.TaskTimers, Every: time.Second, Wake: b.Timers.Signal, Run: b.Timers.Fire},
 		{Kind: engine.TaskTimerCompaction, Every: time.Second, Run: b.Timers.Compact},
+		{Kind: engine.TaskTimerCompaction, Every: time.Second, Run: b.Timers.AddHashes},
 		{
 			Kind: engine.TaskTimeouts, Every: time.Second, Wake: b.Consumer.Timeouts.Signal,
 			Run: steps(b.Consumer.TimeOut),

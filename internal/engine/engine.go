@@ -97,6 +97,9 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Empty() {
 		return e.Log.Last()
 	}
+	if e.State.EndsSince == 0 && e.IsUpgraded() {
+		rec.Add(&state.EndsRecorded{Since: rec.Timestamp})
+	}
 	rec.AddTotals()
 	return e.append(rec)
 }

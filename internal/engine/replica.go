@@ -52,6 +52,14 @@ func (e *Engine) Plans() bool { return e.Replica == nil || e.Replica.Serving.Loa
 // can read it (CL25). It does not need the lock, and once it is true it stays true.
 func (e *Engine) IsUpgraded() bool { return e.Replica == nil || e.Replica.Upgraded.Load() }
 
+// CheckUpgraded refuses a feature that needs that format.
+func (e *Engine) CheckUpgraded(feature string) error {
+	if e.IsUpgraded() {
+		return nil
+	}
+	return Refuse(CodeConflict, feature+` needs the latest cluster version; run "queend cluster upgrade"`)
+}
+
 // Format returns the data format of what this broker writes.
 func (e *Engine) Format() int {
 	if e.IsUpgraded() {

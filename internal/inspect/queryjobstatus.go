@@ -28,7 +28,7 @@ func statusOfJob(j *job.Job) MessageStatus {
 		return MessageStatus(j.State)
 	case j.State == job.Running:
 		return StatusProcessing
-	case j.State.Final():
+	case j.State.Final(), j.State == "": // the record of its end has expired
 		return StatusCompleted
 	}
 	return StatusPending
@@ -85,7 +85,7 @@ func (svc *Queries) addJobs(ctx context.Context, tenant queend.ID, d *MessageDet
 	for i := range jobs {
 		j := &jobs[i]
 		at := slices.IndexFunc(d.Groups, func(g GroupStanding) bool { return g.Group == j.Group })
-		if at >= 0 {
+		if at >= 0 && j.State != "" {
 			d.Groups[at].take(j)
 		}
 		if !d.Dead && j.Failures >= d.Retries {

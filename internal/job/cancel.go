@@ -11,7 +11,6 @@ import (
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
-	"queend/internal/timer"
 )
 
 // Cancel ends a job for the group of a scope, or for all if that names none (J6). It returns the job as each of those
@@ -24,7 +23,7 @@ func (svc *Service) Cancel(ctx context.Context, scope Scope, ref Ref) ([]Job, er
 	r := svc.newReader(ctx, scope)
 	defer r.release()
 	for more := true; more; {
-		err = r.plan(func() (err error) {
+		err = r.planJob(&ref, func() (err error) {
 			more, err = r.cancel(&ref)
 			return err
 		})
@@ -37,7 +36,7 @@ func (svc *Service) Cancel(ctx context.Context, scope Scope, ref Ref) ([]Job, er
 
 // afterChange returns a job for each group of the scope, once the change that the request has made is durable.
 func (r *reader) afterChange(ref *Ref) ([]Job, error) {
-	var all []verdict
+	var all []status
 	err := r.plan(func() error {
 		all = r.findForAll(ref)
 		if len(all) == 0 { // its queue has been deleted meanwhile
@@ -52,8 +51,8 @@ func (r *reader) afterChange(ref *Ref) ([]Job, error) {
 	return page.jobs, cmp.Or(r.svc.engine.AwaitAll(r.ctx), err)
 }
 
-// findForAll returns the verdicts of those groups of the scope that know a job.
-func (r *reader) findForAll(ref *Ref) (all []verdict) {
+// findForAll returns the statuses of those groups of the scope that know a job.
+func (r *reader) findForAll(ref *Ref) (all []status) {
 	for _, g := range r.groups() {
 		if v := r.find(g, ref); v.State != "" {
 			all = append(all, v)
@@ -68,7 +67,10 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	wanted := outcome.Job{Home: state.JobHome(cmp.Or(ref.Partition, state.DefaultPartition)), ID: ref.ID}
 	timers := r.timersOf(wanted)
 	for i := range all {
-		r.hasExpired(all[i].subject.At) // which may need the disk
+		if v := &all[i]; v.timer == nil && !v.State.Final() { // these may need the disk
+			r.HasExpired(v.subject.At)
+			r.Replays(v.group, r.First(v.group, v.subject.Job))
+		}
 	}
 	switch {
 	case !r.Ready:
@@ -86,15 +88,15 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	rec := r.svc.engine.Begin()
 	r.cancelMessages(rec, all)
 	r.cancelTimers(rec, all, timers)
-	isRunning := slices.ContainsFunc(all, func(v verdict) bool { return v.State == Running }) // then its ack counts
+	isRunning := slices.ContainsFunc(all, func(v status) bool { return v.State == Running }) // then its ack counts
 	if !rec.Empty() && !isRunning {
 		traffic.CountOutcome(r.queue, traffic.Cancelled, 1)
 	}
 	r.svc.engine.CommitWithTime(rec)
-	return r.scope.Group == "" && len(timers) == timer.MaxPerJob, nil
+	return r.scope.Group == "" && len(timers) == outcome.MaxTimers, nil
 }
 
-func (r *reader) checkCancel(all []verdict, timers []timer.Job) error {
+func (r *reader) checkCancel(all []status, timers []state.ScheduledJob) error {
 	for i := range timers {
 		if err := checkOnce(&timers[i]); err != nil {
 			return err
@@ -114,58 +116,55 @@ func (r *reader) checkCancel(all []verdict, timers []timer.Job) error {
 }
 
 // checkOnce refuses to change one firing of a recurring timer.
-func checkOnce(t *timer.Job) error {
+func checkOnce(t *state.ScheduledJob) error {
 	if t.Message.Cron == "" {
 		return nil
 	}
 	return conflict("the job is the next one of the recurring timer %.200q; cancel or fire that timer instead", t.Name)
 }
 
-// cancelMessages adds an annotation for each message of the verdicts, and takes it out of the line of its group.
-func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
+// cancelMessages adds an annotation for each message of the statuses, and takes it out of the line of its group.
+func (r *reader) cancelMessages(rec *state.Record, all []status) {
 	noted := map[state.AnnotationKey]bool{}
-	for i := range all {
-		v := &all[i]
-		if v.timer != nil || v.State.Final() {
-			continue
-		}
-		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
-		key := state.AnnotationKey{Kind: state.Cancellation, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}
-		if r.hasExpired(v.subject.At) { // that is final for every group that is not running it
-			key.Group = v.Group
-		}
+	annotate := func(job outcome.Job, group string) state.JobAnnotation {
+		key := state.AnnotationKey{Kind: state.Cancellation, Queue: r.queue.ID, At: job.At, Group: group}
 		annotation, exists := r.State.JobAnnotation(key)
 		if !exists {
-			annotation = state.JobAnnotation{AnnotationKey: key, Time: rec.Timestamp, TxnID: string(v.subject.ID)}
+			annotation = state.JobAnnotation{AnnotationKey: key, Time: rec.Timestamp, TxnID: string(job.ID)}
 		}
 		if !exists && !noted[key] {
 			noted[key] = true
 			rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 		}
+		return annotation
+	}
+	for i := range all {
+		v := &all[i]
+		if v.timer != nil || v.State.Final() {
+			continue
+		}
+		group := r.scope.Group
+		if r.HasExpired(v.subject.At) { // that is final for every group that is not running it
+			group = v.Group
+		}
+		p, annotation := r.State.Partitions.Get(v.subject.At.Partition), annotate(v.subject.Job, group)
 		if v.State == Waiting || v.State == Retrying {
 			r.takeOut(rec, v.group, p, &annotation)
 		}
-		r.svc.Watches.Changed(p, v.Group, off, off+1)
+		for _, job := range r.Replays(v.group, r.First(v.group, v.subject.Job)) {
+			if job.At != v.subject.At && retains(r.State.Partitions.Peek(job.At.Partition), job.At.Offset) {
+				annotate(job, r.scope.Group) // or a seek or a new group would run the job from there
+			}
+		}
 	}
-	if r.scope.Group == "" && len(noted) > 0 {
-		r.svc.Watches.GroupsChanged(r.queue) // some may wait for a group that is not registered
-	}
-}
-
-func (r *reader) hasExpired(at state.Address) bool {
-	p := r.State.Partitions.Peek(at.Partition)
-	if !retains(p, at.Offset) || !p.ExpiresFrom(at.Offset) {
-		return false
-	}
-	m, found := r.message(p, at.Offset)
-	return found && state.Expiry(&m) <= r.Now
 }
 
 // takeOut makes a message done that no lease holds, so that it neither counts as backlog nor holds others back. Where
 // that would cost too much, it leaves the message to a claim.
 func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, annotation *state.JobAnnotation) {
-	pos, _ := delivery.PositionOf(r.Lookup, g, p) // judge has loaded it
+	pos, _ := delivery.PositionOf(r.Lookup, g, p) // statusOf has loaded it
 	cur, off := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed}), annotation.At.Offset
+	w, end := outcome.For(r.svc.engine, rec, g), outcome.CancelledBy(annotation, p, new(pos.Standing(p, off)))
 	switch isOpen := off < pos.Untouched(); {
 	case !g.Popped:
 		return
@@ -174,39 +173,35 @@ func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, 
 		if !isOpen && !mayOvertake {
 			return
 		}
-		state.PassOne(rec, p, g, cur, off)
+		outcome.PassOne(w, p, cur, off, outcome.Cancelled, end)
 	case off == pos.Next && !cur.Leased(r.Now):
-		state.PassOne(rec, p, g, cur.Within(p.Start), off)
+		outcome.PassOne(w, p, cur.Within(p.Start), off, outcome.Cancelled, end)
 	case len(cur.Marks().DoneFrom(0)) < state.MaxDoneRanges/4: // filters and acks out of order need the others
 		next := cur.Clone()
 		next.Inflight.Marks = next.Marks().WithDone(off)
 		next.Normalize()
-		rec.AddCursor(p.ID, next)
-	default:
-		return
+		outcome.Finish(r.svc.engine, rec, &outcome.Step{
+			Group: g, Partition: p, Before: cur, Cursor: next, Kind: outcome.Cancelled, Own: []outcome.Entry{end},
+		})
 	}
-	outcome.For(r.svc.engine, rec, g).Add(outcome.CancelledBy(annotation, p, new(pos.Standing(p, off))))
 }
 
 // cancelTimers removes the timers of a job. For one group it leaves an annotation, which their firing moves to the
 // message.
-func (r *reader) cancelTimers(rec *state.Record, all []verdict, timers []timer.Job) {
+func (r *reader) cancelTimers(rec *state.Record, all []status, timers []state.ScheduledJob) {
+	onlyScheduled := !slices.ContainsFunc(all, func(v status) bool { return v.timer == nil })
 	for i := range timers {
-		t := &timers[i]
-		if r.scope.Group == "" {
+		switch t := &timers[i]; {
+		case r.scope.Group != "":
+			rec.Add(&state.AnnotationSet{JobAnnotation: state.JobAnnotation{
+				AnnotationKey: timerCancelKey(all[0].group, t), Time: rec.Timestamp, ID: t.Message.ID,
+				TxnID: string(t.JobID()),
+			}})
+			r.svc.Watches.TimerChanged(t.Key)
+		case onlyScheduled && i == 0:
+			outcome.For(r.svc.engine, rec, outcome.AllGroups(r.queue)).CancelTimer(t)
+		default: // the id has one end
 			rec.Add(&state.TimerGone{Key: t.Key})
-			continue
 		}
-		annotation := state.JobAnnotation{
-			AnnotationKey: timerCancelKey(all[0].group, t), Time: rec.Timestamp, ID: t.Message.ID,
-		}
-		annotation.TxnID = string(t.JobID())
-		rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
-		r.svc.Watches.TimerChanged(t.Key)
-	}
-	onlyScheduled := !slices.ContainsFunc(all, func(v verdict) bool { return v.timer == nil })
-	if r.scope.Group == "" && onlyScheduled {
-		job := outcome.Job{Home: all[0].Partition, ID: all[0].ID, At: outcome.Nowhere}
-		outcome.For(r.svc.engine, rec, outcome.AllGroups(r.queue)).Add(outcome.Entry{Kind: outcome.Cancelled, Job: job})
 	}
 }

@@ -15,9 +15,8 @@ import (
 
 // Counts are the numbers of a group's jobs in each state (J9).
 type Counts struct {
-	Group string
-	Jobs  map[State]int64
-	// Partial means that there may be more in Completed, Skipped and Done, which take a look-up each.
+	Jobs map[State]int64
+	// Partial means that the numbers of the final states are estimates.
 	Partial bool
 }
 
@@ -26,49 +25,24 @@ func (svc *Service) Count(ctx context.Context, scope Scope) (Counts, error) {
 	r := svc.newReader(ctx, scope)
 	defer r.release()
 	counts := Counts{Jobs: map[State]int64{}}
+	for _, s := range States {
+		counts.Jobs[s] = 0
+	}
 	var g *state.Group
 	err := r.plan(func() (err error) {
 		g, err = r.groupOfQueue()
-		if err == nil {
-			r.countOutcomes(g, counts.Jobs)
-		}
 		return err
 	})
 	if err != nil {
 		return Counts{}, err
 	}
-	counts.Group, r.scope.Group = g.Name, g.Name
+	r.scope.Group = g.Name
 	scheduled, err := svc.timers.Count(ctx, scope.Tenant, scope.Queue, "")
 	counts.Jobs[Scheduled] = int64(scheduled)
 	if err == nil && r.queue != nil {
-		err = cmp.Or(r.countLetters(g, counts.Jobs), r.countPending(g, counts.Jobs), r.countPassed(&counts))
+		err = cmp.Or(r.countPending(g, counts.Jobs), r.countFinished(g, &counts))
 	}
 	return counts, cmp.Or(err, svc.confirm(ctx))
-}
-
-func (r *reader) countOutcomes(g *state.Group, counts map[State]int64) {
-	for _, s := range States {
-		counts[s] = 0
-	}
-	for _, owner := range [...]*state.Group{g, outcome.AllGroups(g.Queue)} {
-		for _, kind := range [...]outcome.Kind{outcome.Completed, outcome.Dropped, outcome.Expired, outcome.Cancelled} {
-			if outcomePartition := outcome.Partition(r.State, owner, kind); outcomePartition != nil {
-				counts[endStates[kind]] += outcomePartition.Retained()
-			}
-		}
-	}
-}
-
-func (r *reader) countLetters(g *state.Group, counts map[State]int64) error {
-	for _, name := range [...]string{g.Name, timer.DeadLetterGroup} {
-		query := deadletter.DeadLetterQuery{Tenant: r.scope.Tenant, Queue: &r.scope.Queue, Group: name}
-		page, err := r.svc.deadLetters.DeadLetters(r.ctx, query)
-		if err != nil {
-			return err
-		}
-		counts[Failed] += int64(page.Total)
-	}
-	return nil
 }
 
 // maxCountedCancels bounds the annotations of one partition that a count examines.
@@ -103,14 +77,57 @@ func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
 	}, nil)
 }
 
-// countPassed judges as many of the finished messages as one page may.
-func (r *reader) countPassed(counts *Counts) error {
-	l := &lister{reader: r, sources: []source{messages(previousPassed)}, at: place{offset: unbegun}}
-	l.judged = maxJudged - MaxIDs
-	err := l.run(math.MaxInt, func(v *verdict) (bool, error) {
-		counts.Jobs[v.State]++
-		return false, nil
+// maxVerified is how many outcomes of one kind, or dead letters, a count examines. Beyond that it takes their number,
+// although a seek may have made some of them void.
+const maxVerified = 256
+
+// countFinished counts what the listings of the final states have, as far as a page could examine it.
+func (r *reader) countFinished(g *state.Group, counts *Counts) error {
+	var sources []source
+	add := func(from source, state State, n int64) {
+		if n > maxVerified {
+			counts.Jobs[state] += n
+			counts.Partial = true
+		} else if n > 0 {
+			sources = append(sources, from)
+		}
+	}
+	failed, err := r.countLetters(g)
+	if err != nil {
+		return err
+	}
+	add(letters{}, Failed, failed)
+	r.svc.engine.Locked(func() {
+		for _, from := range [...]outcomePartition{
+			{kind: outcome.Completed}, {kind: outcome.Dropped}, {kind: outcome.Expired}, {kind: outcome.Cancelled},
+			{outcome.Cancelled, true},
+		} {
+			if p := from.of(r, g); p != nil {
+				add(from, endStates[from.kind], p.Retained())
+			}
+		}
 	})
-	counts.Partial = !l.atEnd()
+	for _, some := range [...][]source{sources, {messages(previousPassed)}} {
+		l := &lister{reader: r, sources: some, at: place{offset: unbegun}, examined: maxExamined - MaxIDs}
+		err = cmp.Or(err, l.run(math.MaxInt, func(v *status) (bool, error) {
+			if v.State.Final() {
+				counts.Jobs[v.State]++
+			}
+			return false, nil
+		}))
+		counts.Partial = counts.Partial || !l.atEnd()
+	}
 	return err
+}
+
+func (r *reader) countLetters(g *state.Group) (n int64, err error) {
+	for _, name := range [...]string{g.Name, timer.DeadLetterGroup} {
+		query := deadletter.DeadLetterQuery{Tenant: r.scope.Tenant, Queue: &r.scope.Queue, Group: name}
+		page, err := r.svc.deadLetters.DeadLetters(r.ctx, query)
+		if err != nil {
+			return 0, err
+		}
+		n += int64(page.Total)
+	}
+	return n, nil
 }

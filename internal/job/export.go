@@ -52,7 +52,7 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 	}
 	at, err := parsePlace(after, 1)
 	size := 0
-	for step := 0; step < MaxIDs/judgedPerHold && size < maxValueBytes && at.source == 0 && err == nil; step++ {
+	for step := 0; step < MaxIDs/examinedPerHold && size < maxValueBytes && at.source == 0 && err == nil; step++ {
 		var some []Record
 		began := at
 		err = r.plan(func() error {
@@ -104,9 +104,9 @@ func (r *reader) exportSome(at place) (records []Record, next place) {
 	if owner == nil || from >= outcomePartition.End || !outcome.HoldsJobs(outcomePartition) {
 		return nil, place{partition: outcomePartition.ID + 1}
 	}
-	end := min(from+judgedPerHold, outcomePartition.End)
+	end := min(from+examinedPerHold, outcomePartition.End)
 	for off := from; off < end; off++ {
-		if entry := r.At(outcomePartition, off); entry.Kind != 0 && entry.Group == owner.ID &&
+		if entry := r.At(outcomePartition, off); recordKinds[entry.Kind] != "" && entry.Group == owner.ID &&
 			r.isCurrent(owner, &entry) {
 			records = append(records, r.recordOf(owner, &entry))
 		}
@@ -129,7 +129,7 @@ func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
 	if x.Kind == outcome.Progress || x.LeadsBack() {
 		return true
 	}
-	v := r.judge(owner, s)
+	v := r.statusOf(owner, s)
 	hasLetter := x.Kind == outcome.Filed && !v.DeadLetter.IsZero()
 	return v.ending.Kind == x.Kind && v.ending.Time == x.Time && !hasLetter
 }
@@ -169,7 +169,7 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 			if annotation.Queue != from.Queue {
 				break
 			}
-			if len(records) == judgedPerHold {
+			if len(records) == examinedPerHold {
 				next = fmt.Sprintf("%s%x.%x", timerPlace, annotation.Timer, annotation.Group)
 				break
 			}

@@ -1,12 +1,13 @@
 // Package job follows single messages by their transaction ids: it tells their state, waits for their end, lists,
-// cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J9.
+// cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J13.
 //
-// No state is stored for this. That of an unfinished job follows from its timer, or from the cursor of its group and
-// the annotations. That of a finished one follows from its outcome (package outcome), or from the certainty that it has
-// none. Every request and listing asks the same function, reader.judge.
+// An unfinished job is a timer, or a message whose state is in the cursor of its group and in the annotations. A finished
+// one has a recorded end (package outcome). Every request and listing asks the same function, reader.statusOf.
 //
 //	read.go, locate.go   a look-up: finding the message or the timer of an id
-//	judge.go             the state of one message for one group
+//	search.go            the same without a partition, or without a queue
+//	status.go            the state of one message for one group; format6.go infers it for old ones
+//	history.go           its attempts and its log
 //	wait.go              long polls, and what wakes them
 //	list.go, sources.go  the pages of jobs in one state
 //	count.go             how many there are in each
@@ -16,7 +17,6 @@
 package job
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -70,7 +70,7 @@ const (
 	Expired   State = "expired"
 	Cancelled State = "cancelled"
 	Skipped   State = "skipped"
-	Done      State = "done" // the group has passed it, and nothing says why (J2)
+	Done      State = "done" // it has ended before the upgrade or in another broker, and nothing says how (J2)
 )
 
 // States lists them in the order of a job's life.
@@ -78,6 +78,8 @@ var States = []State{Scheduled, Waiting, Running, Retrying, Completed, Failed, E
 
 // Final reports whether only an operator can make the job run again.
 func (s State) Final() bool { return slices.Index(States, s) >= slices.Index(States, Completed) }
+
+func (s State) unfinished() bool { return s != "" && !s.Final() }
 
 // Scope names a queue, and the group whose view counts.
 type Scope struct {
@@ -116,7 +118,8 @@ type Job struct {
 	CreatedAt, StartedAt, NextAttemptAt, LeaseExpiresAt, EndedAt int64
 
 	Progress, Result, Payload []byte // JSON
-	Incomplete                bool   // those three are left out, because the response is full
+	History                   []Attempt
+	Incomplete                bool // those four are left out, because the response is full
 }
 
 // errMayBeSpooled answers for an unknown id while the spool has pushes, because that has no index of their ids.
@@ -128,8 +131,11 @@ func (r *reader) notFound(ref *Ref) error {
 	if r.svc.producer.HasSpooled() {
 		return errMayBeSpooled
 	}
-	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q has no job %.200q in partition %.411q",
-		r.scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition)))
+	where := ""
+	if ref.Partition != "" {
+		where = fmt.Sprintf(" in partition %.411q", ref.Partition)
+	}
+	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q has no job %.200q%s", r.scope.Queue, ref.ID, where))
 }
 
 func badRequest(format string, args ...any) error {

@@ -29,12 +29,12 @@ type Page struct {
 
 // What one page may spend.
 const (
-	maxJudged     = 2 * MaxIDs
-	maxSteps      = 1 << 20 // over spans, messages and dead letters that are in another state
-	partitionCost = 16      // in steps
-	stepsPerHold  = 16 << 10
-	judgedPerHold = 32
-	maxReadBytes  = 32 << 20
+	maxExamined     = 2 * MaxIDs
+	maxSteps        = 1 << 20 // over spans, messages and dead letters that are in another state
+	partitionCost   = 16      // in steps
+	stepsPerHold    = 16 << 10
+	examinedPerHold = 32
+	maxReadBytes    = 32 << 20
 )
 
 // place is a position in a listing.
@@ -67,8 +67,8 @@ type lister struct {
 	at      place
 	steps   int // that this hold of the lock has left
 
-	spentSteps, judged int
-	readBytes          int64
+	spentSteps, examined int
+	readBytes            int64
 }
 
 // List returns a page of the jobs in one state. Its order depends on the state (see sourcesOf).
@@ -90,7 +90,7 @@ func (svc *Service) List(ctx context.Context, q ListQuery) (Page, error) {
 		return Page{}, err
 	}
 	var page valuePage
-	err = l.run(q.Limit, func(v *verdict) (bool, error) {
+	err = l.run(q.Limit, func(v *status) (bool, error) {
 		if v.State != q.State {
 			return false, nil
 		}
@@ -108,19 +108,19 @@ func (l *lister) atEnd() bool { return l.at.source == len(l.sources) }
 
 // groupOfQueue is group for a listing, which needs a queue that has at least timers.
 func (r *reader) groupOfQueue() (*state.Group, error) {
-	if r.queue == nil && !r.svc.timers.HasTimers(r.queueKey()) {
+	if r.queue == nil && !r.State.HasTimers(r.queueKey()) {
 		return nil, engine.NoSuchQueue(r.scope.Queue)
 	}
 	return r.group()
 }
 
-// run passes the verdicts on candidates to take, until that has taken a number of them or the budget is spent.
-func (l *lister) run(limit int, take func(*verdict) (bool, error)) error {
-	for limit > 0 && !l.atEnd() && l.spentSteps < maxSteps && l.judged < maxJudged && l.readBytes < maxReadBytes {
-		verdicts, err := l.judgeSome(min(limit, judgedPerHold))
-		for i := 0; i < len(verdicts) && err == nil; i++ {
+// run passes the statuses of candidates to take, until that has taken a number of them or the budget is spent.
+func (l *lister) run(limit int, take func(*status) (bool, error)) error {
+	for limit > 0 && !l.atEnd() && l.spentSteps < maxSteps && l.examined < maxExamined && l.readBytes < maxReadBytes {
+		statuses, err := l.examineSome(min(limit, examinedPerHold))
+		for i := 0; i < len(statuses) && err == nil; i++ {
 			var taken bool
-			taken, err = take(&verdicts[i])
+			taken, err = take(&statuses[i])
 			if taken {
 				limit--
 			}
@@ -134,13 +134,13 @@ func (l *lister) run(limit int, take func(*verdict) (bool, error)) error {
 	return nil
 }
 
-// judgeSome moves the listing past at most n candidates of one source, and returns the verdicts of those that belong to
+// examineSome moves the listing past at most n candidates of one source, and returns the statuses of those that belong to
 // it.
-func (l *lister) judgeSome(n int) (verdicts []verdict, err error) {
+func (l *lister) examineSome(n int) (statuses []status, err error) {
 	began := l.at
 	var some []state.Address
 	err = l.plan(func() error {
-		l.at, l.steps, verdicts = began, stepsPerHold, verdicts[:0]
+		l.at, l.steps, statuses = began, stepsPerHold, statuses[:0]
 		g, err := l.groupOfQueue()
 		if err != nil || l.queue == nil {
 			l.at.source = len(l.sources)
@@ -155,16 +155,16 @@ func (l *lister) judgeSome(n int) (verdicts []verdict, err error) {
 		for _, at := range some {
 			wasReady := l.Ready
 			l.Ready = true // so that this candidate notes its reads too
-			if v, belongs := from.judge(l, g, at); belongs {
-				verdicts = append(verdicts, v)
+			if v, belongs := from.status(l, g, at); belongs {
+				statuses = append(statuses, v)
 			}
 			l.Needs(wasReady)
 		}
 		return nil
 	})
 	l.spentSteps += stepsPerHold - l.steps
-	l.judged += len(some)
-	return verdicts, err
+	l.examined += len(some)
+	return statuses, err
 }
 
 // listTimers is List for scheduled jobs, the next one first.
@@ -172,30 +172,30 @@ func (l *lister) listTimers(q *ListQuery) (Page, error) {
 	query := timer.Query{Tenant: q.Tenant, Queue: q.Queue, ByDue: true, After: q.After, Limit: q.Limit}
 	timers, next, err := l.svc.timers.Select(l.ctx, query)
 	var page valuePage
-	for i := 0; i <= len(timers) && err == nil; i += judgedPerHold {
-		var verdicts []verdict
+	for i := 0; i <= len(timers) && err == nil; i += examinedPerHold {
+		var statuses []status
 		err = l.plan(func() (err error) {
-			verdicts, err = l.judgeTimers(timers[i:min(i+judgedPerHold, len(timers))])
+			statuses, err = l.statusOfTimers(timers[i:min(i+examinedPerHold, len(timers))])
 			return err
 		})
-		for k := range verdicts {
-			err = cmp.Or(err, page.add(l.reader, &verdicts[k]))
+		for k := range statuses {
+			err = cmp.Or(err, page.add(l.reader, &statuses[k]))
 		}
 		l.release()
 	}
 	return Page{page.jobs, next}, cmp.Or(err, l.svc.confirm(l.ctx))
 }
 
-func (l *lister) judgeTimers(timers []state.Timer) (verdicts []verdict, err error) {
+func (l *lister) statusOfTimers(timers []state.Timer) (statuses []status, err error) {
 	g, err := l.groupOfQueue()
 	for i := 0; i < len(timers) && err == nil; i++ {
 		now, pending := l.State.Timers.Get(timers[i].Key)
 		if !pending {
 			continue
 		}
-		if t, found, ready := l.svc.timers.Load(l.Messages, now); l.Needs(ready) && found {
-			verdicts = append(verdicts, l.judgeTimer(g, &t))
+		if t, found := l.LoadTimer(now); found {
+			statuses = append(statuses, l.statusOfTimer(g, &t))
 		}
 	}
-	return slices.DeleteFunc(verdicts, func(v verdict) bool { return v.State != Scheduled }), err
+	return slices.DeleteFunc(statuses, func(v status) bool { return v.State != Scheduled }), err
 }

@@ -10,7 +10,7 @@ import (
 	"queend/internal/timer"
 )
 
-// subject is the message that a verdict is about. It may have been removed.
+// subject is the message that a status is about. It may have been removed.
 type subject struct {
 	outcome.Job
 	pushed int64 // 0 if its id is gone too
@@ -53,9 +53,9 @@ func (r *reader) subjectAt(p *state.Partition, off queend.Offset) subject {
 	return r.subjectOf(outcome.JobAt(p, off, txn))
 }
 
-// find returns the verdict on the job with an id. If several have had it, that is an unfinished message, or else the
-// next timer, or else the last to be pushed.
-func (r *reader) find(g *state.Group, ref *Ref) (v verdict) {
+// find returns the status of the job with an id. If several have had it, that is an unfinished message, or else the
+// next timer, or else the last to take the id.
+func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	name := cmp.Or(ref.Partition, state.DefaultPartition)
 	wanted := outcome.Job{Home: state.JobHome(name), ID: ref.ID}
 	homes := r.homes(name, ref.ID)
@@ -63,34 +63,55 @@ func (r *reader) find(g *state.Group, ref *Ref) (v verdict) {
 	if found {
 		v = r.follow(g, s)
 	}
-	unfinished := found && !v.State.Final()
-	if !r.Ready || unfinished {
+	if !r.Ready || v.State.unfinished() {
+		return v
+	}
+	if last, isLater := r.laterJob(g, homes, wanted, s.pushed); isLater && (!found || last != s.At) {
+		wanted.At = last
+		v, found = r.follow(g, r.subjectOf(wanted)), true
+	}
+	if !r.Ready || v.State.unfinished() {
 		return v
 	}
 	if timers := r.timersOf(wanted); len(timers) > 0 {
-		return r.judgeTimer(g, &timers[0])
+		return r.statusOfTimer(g, &timers[0])
 	}
-	if found && r.Ready && r.endedAsTimer(g, wanted, s.pushed) {
-		wanted.At = outcome.Nowhere
-		return r.follow(g, r.subjectOf(wanted))
-	}
-	if found || !r.Ready {
-		return v
-	}
-	s, found = r.removedMessage(g, homes, wanted)
 	if !found && r.Ready {
-		s, found = r.newestMessage(homes, wanted, true)
+		if s, found = r.newestMessage(homes, wanted, true); found {
+			v = r.follow(g, s)
+		}
 	}
-	if found {
-		return r.follow(g, s)
+	if v.State == "" {
+		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
 	}
-	return verdict{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
+	return v
 }
 
-// endedAsTimer reports whether the last job with an id has ended after a time without having become a message.
-func (r *reader) endedAsTimer(g *state.Group, wanted outcome.Job, after int64) bool {
-	last := r.Newest(g, wanted, after)
-	return last.At == outcome.Nowhere && last.Time > after
+// laterJob returns the address of the job that has taken an id after the push of its last known message. That time is 0
+// if the queue has forgotten them all, so that only an outcome or a dead letter can be left.
+func (r *reader) laterJob(
+	g *state.Group, homes []*state.Partition, wanted outcome.Job, pushed int64,
+) (at state.Address, found bool) {
+	if r.queue == nil {
+		return at, false
+	}
+	last := r.Name(r.queue, wanted.Home, wanted.ID)
+	if pushed != 0 && last.Kind == outcome.Named { // which tells when a job has ended, not when it took the id
+		last = outcome.Entry{}
+	}
+	if last.Kind == 0 && r.IsFromFormat6(pushed) {
+		if last = r.NewestByID(g, wanted.Home, wanted.ID); pushed != 0 && last.At != outcome.Nowhere {
+			last = outcome.Entry{}
+		}
+	}
+	for i := 0; i < len(homes) && pushed == 0; i++ {
+		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
+			if letter.FailedAt > last.Time {
+				last = outcome.Entry{Time: letter.FailedAt, Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
+			}
+		}
+	}
+	return last.At, last.Time > pushed && r.Ready
 }
 
 func (r *reader) homes(name string, txn []byte) []*state.Partition {
@@ -118,31 +139,16 @@ func (r *reader) newestMessage(homes []*state.Partition, wanted outcome.Job, col
 	return newest, found && r.Ready
 }
 
-func (r *reader) timersOf(wanted outcome.Job) []timer.Job {
-	timers, indexed, ready := r.svc.timers.OfJob(r.Messages, r.queueKey(), wanted.Home, wanted.ID)
-	r.unindexed = r.unindexed || !indexed
-	r.Needs(indexed && ready)
-	return timers
-}
-
-// removedMessage finds a job of which only an outcome or a dead letter is left.
-func (r *reader) removedMessage(g *state.Group, homes []*state.Partition, wanted outcome.Job) (s subject, found bool) {
-	if r.queue == nil {
-		return s, false
-	}
-	last := r.Newest(g, wanted, 0)
-	if last.Kind == outcome.Unknown {
-		last.At = outcome.Nowhere
-	}
-	for _, p := range homes {
-		for _, letter := range r.lettersOf(g, p, wanted.ID) {
-			if letter.FailedAt > last.Time {
-				last = outcome.Entry{Time: letter.FailedAt, Job: outcome.JobAt(p, letter.Offset, wanted.ID)}
-			}
+// timersOf returns the timers of a job. Its home may be "".
+func (r *reader) timersOf(wanted outcome.Job) []state.ScheduledJob {
+	keys := r.unhashed[string(wanted.ID)]
+	if keys == nil && r.svc.timers.HasUnhashed(r.queueKey()) {
+		if r.unhashed == nil {
+			r.unhashed = map[string][]string{}
 		}
+		r.unhashed[string(wanted.ID)], r.Ready = nil, false
 	}
-	wanted.At = last.At
-	return r.subjectOf(wanted), last.Time != 0
+	return r.Scheduled(r.queueKey(), wanted.Home, wanted.ID, keys...)
 }
 
 // lettersOf returns the dead letters with an id that concern a group, the oldest first.

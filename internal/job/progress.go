@@ -23,23 +23,13 @@ type Report struct {
 
 // SetProgress stores the progress of a job, and reports whether that is cancelled. It does not extend the lease.
 func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled bool, err error) {
-	lease, err := queend.ParseID(report.Lease)
-	switch {
-	case err != nil:
-		return false, badRequest("leaseId must be that of the pop which has delivered the job")
-	case len(report.Progress) == 0:
+	switch size := len(report.Progress); {
+	case size == 0:
 		return false, badRequest("progress is required")
-	case len(report.Progress) > MaxProgressBytes:
-		return false, badRequest("progress has %d bytes, and may have at most %d",
-			len(report.Progress), MaxProgressBytes)
+	case size > MaxProgressBytes:
+		return false, badRequest("progress has %d bytes, and may have at most %d", size, MaxProgressBytes)
 	}
-	r := svc.newReader(ctx, report.Scope)
-	defer r.release()
-	err = r.plan(func() (err error) {
-		cancelled, err = r.setProgress(&report, lease)
-		return err
-	})
-	return cancelled, cmp.Or(svc.engine.AwaitAll(ctx), err)
+	return svc.changeHeld(ctx, &report, func(r *reader, job *heldJob) error { return r.setProgress(job, report.Progress) })
 }
 
 // heldJob is a message under a lease.
@@ -47,40 +37,58 @@ type heldJob struct {
 	delivery.GroupPartition
 	offset queend.Offset
 	txn    []byte
+	lease  queend.ID
 }
 
-func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, err error) {
-	held := r.findHeld(&report.Ref, lease, false)
-	if len(held) == 0 && r.Ready {
-		held = r.findHeld(&report.Ref, lease, true)
+// changeHeld plans a change that a worker makes to its job, and reports whether that is cancelled.
+func (svc *Service) changeHeld(
+	ctx context.Context, named *Report, change func(*reader, *heldJob) error,
+) (cancelled bool, err error) {
+	lease, err := queend.ParseID(named.Lease)
+	if err != nil {
+		return false, badRequest("leaseId must be that of the pop which has delivered the job")
 	}
-	switch {
-	case !r.Ready:
-		return false, nil
-	case len(held) == 0:
-		r.svc.engine.CommitWithTime(r.svc.engine.Begin()) // the lease may have expired
-		return false, conflict("invalid or expired lease: it does not hold the job %.200q", report.ID)
-	case len(held) > 1:
-		return false, badRequest("the lease holds %.200q in several partitions, so partition must name one", report.ID)
-	}
-	p, g, off := held[0].Partition, held[0].Group, held[0].offset
-	annotation := state.JobAnnotation{TxnID: string(held[0].txn), ID: lease, AnnotationKey: state.AnnotationKey{
-		Kind: state.Progress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
+	r := svc.newReader(ctx, named.Scope)
+	defer r.release()
+	err = r.plan(func() error {
+		held := r.findHeld(&named.Ref, lease, false)
+		if len(held) == 0 && r.Ready {
+			held = r.findHeld(&named.Ref, lease, true)
+		}
+		switch {
+		case !r.Ready:
+			return nil
+		case len(held) == 0:
+			svc.engine.CommitWithTime(svc.engine.Begin()) // the lease may have expired
+			return conflict("invalid or expired lease: it does not hold the job %.200q", named.ID)
+		case len(held) > 1:
+			return badRequest("the lease holds %.200q in several partitions, so partition must name one", named.ID)
+		}
+		cancelled = r.State.IsCancelled(held[0].Partition, held[0].Group, held[0].offset)
+		return change(r, &held[0])
+	})
+	return cancelled, cmp.Or(svc.engine.AwaitAll(ctx), err)
+}
+
+func (r *reader) setProgress(held *heldJob, progress []byte) error {
+	at := state.Address{Partition: held.Partition.ID, Offset: held.offset}
+	annotation := state.JobAnnotation{TxnID: string(held.txn), ID: held.lease, AnnotationKey: state.AnnotationKey{
+		Kind: state.Progress, Queue: r.queue.ID, At: at, Group: held.Group.Name,
 	}}
 	if _, exists := r.State.JobAnnotation(annotation.AnnotationKey); !exists {
 		if err := r.svc.engine.Memory.CheckReserve(r.scope.Queue); err != nil {
-			return false, err
+			return err
 		}
 	}
-	stored, _, refusal := r.svc.producer.ProtectValue(r.queue.Options.EncryptionEnabled, report.Progress, nil)
+	stored, _, refusal := r.svc.producer.ProtectValue(r.queue.Options.EncryptionEnabled, progress, nil)
 	if refusal != "" {
-		return false, conflict("%s", refusal)
+		return conflict("%s", refusal)
 	}
 	rec := r.svc.engine.Begin()
 	annotation.Time, annotation.Value = rec.Timestamp, string(stored)
 	rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 	r.svc.engine.Commit(rec)
-	return r.State.IsCancelled(p, g, off), nil
+	return nil
 }
 
 // findHeld returns the first message with an id that a lease holds in each partition of the scope, or the last replay
@@ -100,7 +108,7 @@ func (r *reader) findHeld(ref *Ref, lease queend.ID, replayed bool) (held []held
 			continue
 		}
 		if off, found := r.findLeased(at, lease, txn); found {
-			held = append(held, heldJob{at, off, txn})
+			held = append(held, heldJob{at, off, txn, lease})
 		}
 	}
 	return held

@@ -14,7 +14,6 @@ import (
 	"queend/internal/job/outcome"
 	"queend/internal/membudget"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/where"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -29,18 +28,12 @@ type reader struct {
 	queue *state.Queue // nil if it does not exist, although it may have timers
 
 	payloads bool // the caller wants them
+	searched int  // partitions, for jobs whose own was not named
 
 	// What load must do besides reading.
-	unindexed bool
+	unhashed  map[string][]string // by id, the keys of its timers without a hash; nil until they are read
 	unmatched map[filterQuestion]segment.Message
 	matches   map[filterQuestion]bool
-}
-
-// filterQuestion asks whether a message matches a filter, which must not be examined under the lock.
-type filterQuestion struct {
-	filter    *where.Filter
-	partition string
-	at        state.Address
 }
 
 // newReader returns a reader that the caller must release.
@@ -55,7 +48,7 @@ func (svc *Service) newReader(ctx context.Context, scope Scope) *reader {
 func (r *reader) release() {
 	r.Lookup.Release()
 	r.Messages.Reset()
-	r.matches = nil
+	r.matches, r.unhashed = nil, nil
 }
 
 // plan repeats a step under the lock until it has needed nothing from the disk. Only then does its error count. A step
@@ -79,11 +72,15 @@ func (r *reader) load() error {
 	if r.ctx.Err() != nil {
 		return engine.ErrReadDeadline
 	}
-	if r.unindexed {
-		r.unindexed = false
-		if err := r.svc.timers.IndexJobs(r.ctx, r.queueKey()); err != nil {
+	for id, keys := range r.unhashed {
+		if keys != nil {
+			continue
+		}
+		keys, err := r.svc.timers.FindUnhashed(r.ctx, r.queueKey(), []byte(id))
+		if err != nil {
 			return err
 		}
+		r.unhashed[id] = append([]string{}, keys...)
 	}
 	for question, m := range r.unmatched {
 		if r.matches == nil {
@@ -103,25 +100,6 @@ func (r *reader) queueKey() state.QueueKey {
 func (r *reader) message(p *state.Partition, off queend.Offset) (m segment.Message, found bool) {
 	m, found, ready := r.Messages.Get(p, off)
 	return m, r.Needs(ready) && found
-}
-
-// isFor reports whether a message passes the filter of a group, or is reserved for it (G5).
-func (r *reader) isFor(g *state.Group, p *state.Partition, off queend.Offset) bool {
-	if g.Filter == nil || len(p.Reservations().Within(off, off+1)) > 0 {
-		return true
-	}
-	question := filterQuestion{g.Filter, p.Name, state.Address{Partition: p.ID, Offset: off}}
-	matches, known := r.matches[question]
-	if known {
-		return matches
-	}
-	if m, found := r.message(p, off); found {
-		if r.unmatched == nil {
-			r.unmatched = map[filterQuestion]segment.Message{}
-		}
-		r.unmatched[question], r.Ready = m, false
-	}
-	return true
 }
 
 // groups returns the groups that the scope stands for, by name. One that is not registered gets a stand-in.
@@ -160,15 +138,15 @@ func (r *reader) group() (*state.Group, error) {
 		r.scope.Queue, len(all), names)
 }
 
-// lookUp returns the verdict on a job for the one group of the scope.
-func (r *reader) lookUp(ref *Ref) (verdict, error) {
+// lookUp returns the status of a job for the one group of the scope, and with it a refusal if it is unknown.
+func (r *reader) lookUp(ref *Ref) (status, error) {
 	g, err := r.group()
 	if err != nil {
-		return verdict{}, err
+		return status{}, err
 	}
 	v := r.find(g, ref)
-	if r.Ready && v.State == "" && r.svc.producer.HasSpooled() {
-		return v, errMayBeSpooled
+	if r.Ready && v.State == "" {
+		return v, r.notFound(ref)
 	}
 	return v, nil
 }
@@ -176,8 +154,8 @@ func (r *reader) lookUp(ref *Ref) (verdict, error) {
 // maxErrorBytes bounds the error that a job takes from its dead letter.
 const maxErrorBytes = 4 << 10
 
-// present makes the job of a verdict fit for a client. The caller does not hold the lock.
-func (r *reader) present(v *verdict) Job {
+// present makes the job of a status fit for a client. The caller does not hold the lock.
+func (r *reader) present(v *status) Job {
 	job, keys := v.Job, r.svc.engine.Keys
 	job.Error = delivery.Shorten(keys.DecryptText(job.Error), maxErrorBytes)
 	job.LastError = keys.DecryptText(job.LastError)
@@ -185,6 +163,7 @@ func (r *reader) present(v *verdict) Job {
 		plain, _ := keys.Decrypt(*value)
 		*value = bytes.Clone(plain) // or it would keep a whole block in memory
 	}
+	job.History = r.presentHistory(v.history)
 	job.ID, job.Current.ID = bytes.Clone(job.ID), bytes.Clone(job.Current.ID)
 	times := [...]*int64{&job.CreatedAt, &job.StartedAt, &job.NextAttemptAt, &job.LeaseExpiresAt, &job.EndedAt}
 	for _, at := range times {
@@ -207,6 +186,7 @@ type Query struct {
 	Jobs      []Ref
 	WaitMS    int64 // how long to wait until all are final (J3)
 	Payloads  bool
+	History   bool // J10
 	MustExist bool // an unknown id is refused
 }
 
@@ -225,14 +205,17 @@ func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
 	r.payloads = q.Payloads
 	page := valuePage{jobs: make([]Job, 0, len(q.Jobs))}
 	for i := range q.Jobs {
-		var v verdict
-		err := r.plan(func() (err error) {
+		var v status
+		err := r.planJob(&q.Jobs[i], func() (err error) {
 			v, err = r.lookUp(&q.Jobs[i])
-			if err == nil && q.MustExist && v.State == "" {
-				return r.notFound(&q.Jobs[i])
+			if err == nil && q.History && v.State != "" {
+				r.addHistory(&v)
 			}
 			return err
 		})
+		if engine.IsNotFound(err) && v.Group != "" && !q.MustExist {
+			err = nil
+		}
 		if err == nil {
 			err = page.add(r, &v)
 		}
@@ -259,17 +242,17 @@ type valuePage struct {
 	bytes int
 }
 
-func (p *valuePage) add(r *reader, v *verdict) error {
-	size := len(v.Progress) + len(v.Result) + len(v.Payload)
+func (p *valuePage) add(r *reader, v *status) error {
+	size := len(v.Progress) + len(v.Result) + len(v.Payload) + v.historyBytes()
 	if len(p.jobs) > 0 && p.bytes+size > maxValueBytes {
-		v.Progress, v.Result, v.Payload, v.Incomplete, size = nil, nil, nil, true, 0
+		v.Progress, v.Result, v.Payload, v.history, v.Incomplete, size = nil, nil, nil, nil, true, 0
 	}
 	size += len(v.ID) + len(v.Current.ID) + min(len(v.Error), maxErrorBytes)
 	p.bytes += size
 	if err := membudget.From(r.ctx).Take(2 * int64(size)); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.checkKey(v.Result), r.checkKey(v.Progress)); err != nil {
+	if err := cmp.Or(r.checkKey(v.Result), r.checkKey(v.Progress), r.checkLogKeys(v)); err != nil {
 		return err
 	}
 	p.jobs = append(p.jobs, r.present(v))
@@ -294,7 +277,7 @@ func (r *reader) checkKey(stored []byte) error {
 func (svc *Service) OfMessage(ctx context.Context, scope Scope, partition queend.ID, off queend.Offset) ([]Job, error) {
 	r := svc.newReader(ctx, scope)
 	defer r.release()
-	var all []verdict
+	var all []status
 	err := r.plan(func() error {
 		all = nil
 		p := svc.state.PartitionByUUID(partition)

@@ -15,14 +15,10 @@ import (
 func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *string) (Job, error) {
 	r := svc.newReader(ctx, scope)
 	defer r.release()
-	var v verdict
-	err := r.plan(func() (err error) {
+	var v status
+	err := r.planJob(&ref, func() (err error) {
 		v, err = r.lookUp(&ref)
-		switch {
-		case err != nil || !r.Ready:
-		case v.State == "":
-			return r.notFound(&ref)
-		case v.State == Retrying:
+		if err == nil && r.Ready && v.State == Retrying {
 			r.endDelay(&v)
 		}
 		return err
@@ -42,7 +38,7 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 }
 
 // endDelay commits the end of the retry delay of a job, or of its ordered partition.
-func (r *reader) endDelay(v *verdict) {
+func (r *reader) endDelay(v *status) {
 	p, off, rec := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset, r.svc.engine.Begin()
 	cur := p.Cursors.Find(v.group.ID)
 	if job := cur.Job(off); cur.Jobs() != nil && job.Until > r.Now {
@@ -56,7 +52,7 @@ func (r *reader) endDelay(v *verdict) {
 }
 
 // revive does the part of Retry that other services plan. Each checks again that its timer or dead letter exists.
-func (r *reader) revive(v *verdict, producer *string) error {
+func (r *reader) revive(v *status, producer *string) error {
 	switch {
 	case v.State == Retrying:
 		return nil

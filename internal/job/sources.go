@@ -10,12 +10,12 @@ import (
 	"queend/internal/state"
 )
 
-// A source yields the candidates of a listing. Only a verdict decides whether one is in the state that is listed.
+// A source yields the candidates of a listing. Only a status decides whether one is in the state that is listed.
 type source interface {
 	// collect returns at most n addresses from l.at on, moves that past them, and reports whether it has ended.
 	collect(l *lister, g *state.Group, n int) (some []state.Address, ended bool)
-	// judge returns the verdict on one of them, unless another candidate stands for its job.
-	judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool)
+	// status returns the status on one of them, unless another candidate stands for its job.
+	status(l *lister, g *state.Group, at state.Address) (v status, belongs bool)
 }
 
 // sourcesOf has the sources for each state. Jobs with an outcome or a dead letter come first, the newest first. The
@@ -29,6 +29,7 @@ var sourcesOf = map[State][]source{
 	Expired:   {outcomePartition{kind: outcome.Expired}, letters{}, messages(nextMortal), messages(previousMortal)},
 	Cancelled: {
 		outcomePartition{kind: outcome.Cancelled}, outcomePartition{outcome.Cancelled, true}, messages(nextCancelled),
+		messages(previousInRange),
 	},
 	Skipped: {messages(previousPassed)},
 	Done:    {messages(previousPassed)},
@@ -40,15 +41,15 @@ type outcomePartition struct {
 	forAll bool // the outcome partition of all groups
 }
 
-func (s outcomePartition) of(l *lister, g *state.Group) *state.Partition {
+func (s outcomePartition) of(r *reader, g *state.Group) *state.Partition {
 	if s.forAll {
 		g = outcome.AllGroups(g.Queue)
 	}
-	return outcome.Partition(l.State, g, s.kind)
+	return outcome.Partition(r.State, g, s.kind)
 }
 
 func (s outcomePartition) collect(l *lister, g *state.Group, n int) (some []state.Address, ended bool) {
-	p := s.of(l, g)
+	p := s.of(l.reader, g)
 	if p == nil {
 		return nil, true
 	}
@@ -67,12 +68,12 @@ func descendFrom(off, end queend.Offset) queend.Offset {
 	return min(off, end-1)
 }
 
-func (s outcomePartition) judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool) {
-	entry := l.At(s.of(l, g), at.Offset)
+func (s outcomePartition) status(l *lister, g *state.Group, at state.Address) (v status, belongs bool) {
+	entry := l.At(s.of(l.reader, g), at.Offset)
 	if entry.Kind == 0 {
 		return v, false
 	}
-	v = l.judge(g, l.subjectOf(entry.Job))
+	v = l.statusOf(g, l.subjectOf(entry.Job))
 	return v, v.ending.Kind == s.kind && v.ending.StoredAt == entry.StoredAt && v.ending.Stored == entry.Stored
 }
 
@@ -99,14 +100,14 @@ func countUpTo(all *state.DeadLetterList, off queend.Offset) int {
 	return sort.Search(all.Len(), func(i int) bool { return all.At(i).StoredAt > off })
 }
 
-func (letters) judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool) {
+func (letters) status(l *lister, g *state.Group, at state.Address) (v status, belongs bool) {
 	letter := g.Queue.DeadLetters.At(countUpTo(&g.Queue.DeadLetters, at.Offset) - 1)
 	txn, ready := l.Lookup.TxnAt(g.Queue.DeadLetterPartition, letter.StoredAt)
 	p := l.State.Partitions.Peek(letter.Partition)
 	if !l.Needs(ready) || p == nil {
 		return v, false
 	}
-	v = l.judge(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
+	v = l.statusOf(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
 	// Or the outcome partition of expired jobs has it.
 	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed
 }
@@ -149,12 +150,12 @@ func (step messages) collect(l *lister, g *state.Group, n int) (some []state.Add
 	return some, true
 }
 
-func (messages) judge(l *lister, g *state.Group, at state.Address) (v verdict, belongs bool) {
+func (messages) status(l *lister, g *state.Group, at state.Address) (v status, belongs bool) {
 	p := l.State.Partitions.Peek(at.Partition)
 	if !retains(p, at.Offset) {
 		return v, false
 	}
-	v = l.judge(g, l.subjectAt(p, at.Offset))
+	v = l.statusOf(g, l.subjectAt(p, at.Offset))
 	isVoid := v.ending.Kind == outcome.Unknown || v.ending.Kind == outcome.Reopened
 	hasOutcome := v.ending.Kind != 0 && v.ending.End == 0 && !isVoid
 	return v, !hasOutcome
@@ -222,7 +223,7 @@ func previousMortal(l *lister, at cursor, off queend.Offset) (met, next queend.O
 
 // previousInRange is previousPassed for the messages that may share one outcome with others.
 func previousInRange(l *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
-	if !outcome.HasRanges(l.State, at.group) {
+	if !outcome.HasUnusualRanges(l.State, at.group) {
 		return queend.NoOffset, unbegun
 	}
 	return previousPassed(l, at, off)

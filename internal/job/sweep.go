@@ -213,6 +213,6 @@ func (r *reader) needsLink(owner *state.Group, groups []*state.Group, link *outc
 	}
 	return slices.ContainsFunc(groups, func(g *state.Group) bool {
 		v := r.follow(g, r.subjectOf(link.To))
-		return !v.State.Final() || v.EndedAt != 0
+		return v.State.unfinished() || v.ending.StoredAt != 0 || v.EndedAt != 0
 	})
 }

@@ -62,7 +62,7 @@ func (all *watches) Len() int {
 	return n
 }
 
-func (all *watches) add(w *watch, v *verdict) {
+func (all *watches) add(w *watch, v *status) {
 	all.last++
 	w.number, w.active, w.due, w.timer = all.last, true, cmp.Or(v.changes, state.Never), nil
 	if v.timer == nil {
@@ -96,10 +96,10 @@ func (all *watches) wake(w *watch) {
 }
 
 // wakeBetween wakes the watches of a queue from one address to before another. group "" stands for all.
-func (all *watches) wakeBetween(q *state.Queue, group string, from, end state.Address) {
+func (all *watches) wakeBetween(q queend.QueueID, group string, from, end state.Address) {
 	var woken []*watch
-	all.messages.Ascend(&watch{queue: q.ID, at: from}, func(w *watch) bool {
-		within := w.queue == q.ID && w.at.Compare(end) < 0
+	all.messages.Ascend(&watch{queue: q, at: from}, func(w *watch) bool {
+		within := w.queue == q && w.at.Compare(end) < 0
 		concerned := group == "" || w.group == group
 		if within && concerned {
 			woken = append(woken, w)
@@ -114,7 +114,7 @@ func (all *watches) wakeBetween(q *state.Queue, group string, from, end state.Ad
 // Changed wakes the watches of a group, or of all if it is "", on the messages in [from, end).
 func (all *watches) Changed(p *state.Partition, group string, from, end queend.Offset) {
 	if all.messages.Len() > 0 {
-		all.wakeBetween(p.Queue, group,
+		all.wakeBetween(p.Queue.ID, group,
 			state.Address{Partition: p.ID, Offset: from}, state.Address{Partition: p.ID, Offset: end})
 	}
 }
@@ -143,7 +143,12 @@ func (all *watches) JobsChanged(p *state.Partition, g *state.Group, changes []st
 
 // GroupsChanged wakes all watches of a queue, because a group may have begun or ended.
 func (all *watches) GroupsChanged(q *state.Queue) {
-	all.wakeBetween(q, "", state.Address{}, state.Address{Partition: math.MaxUint64})
+	all.wakeBetween(q.ID, "", state.Address{}, state.Address{Partition: math.MaxUint64})
+}
+
+// Cancelled wakes the watches on a message, of the groups that a cancel concerns.
+func (all *watches) Cancelled(key *state.AnnotationKey) {
+	all.wakeBetween(key.Queue, key.Group, key.At, state.Address{Partition: key.At.Partition, Offset: key.At.Offset + 1})
 }
 
 // TimerChanged wakes the watches on a timer.
@@ -201,17 +206,22 @@ func (r *reader) await(refs []Ref, waitMS int64) error {
 // watch that has ended loses its ref.
 func (r *reader) renew(w *watch) error {
 	defer r.release()
-	return r.plan(func() error {
+	err := r.planJob(w.ref, func() error {
 		v, err := r.lookUp(w.ref)
 		switch {
 		case err != nil || !r.Ready:
-		case v.State == "" || v.State.Final():
+		case v.State.Final():
 			w.ref = nil
 		default:
 			r.svc.Watches.add(w, &v)
 		}
 		return err
 	})
+	if engine.IsNotFound(err) { // the look-up after the wait says so
+		w.ref = nil
+		return nil
+	}
+	return err
 }
 
 // takeStale returns the watches that were woken or are due, and sets the timers of their waiter. alarm is the earliest

@@ -120,6 +120,9 @@ func (v *AnnotationSet) apply(s *State, _ int64) {
 	if old := s.JobAnnotations.set(s, pack(v.key(), string(fields.Buf))); old == "" {
 		s.countCancel(&v.AnnotationKey, 1)
 	}
+	if v.Kind == Cancellation {
+		s.Observer.Cancelled(&v.AnnotationKey)
+	}
 }
 
 // AnnotationGone removes an annotation.

@@ -16,7 +16,27 @@ type Cursor struct {
 	Settled      queend.ID      `dump:"settled"`      // the last lease whose whole batch was acked (R34)
 	SettledFrom  queend.Offset  `dump:"settledFrom"`  // that batch was (SettledFrom, SettledTo]
 	SettledTo    queend.Offset  `dump:"settledTo"`
-	Inflight     *Inflight      `dump:"lane"` // dump keeps the released name
+	// Completed has the latest consecutive messages that acks have completed. It is their outcome, which would be
+	// too dear to store for each ack of an ordered queue. It never reaches above Committed.
+	Completed OffsetRange `dump:"completed,omitzero"`
+	Inflight  *Inflight   `dump:"lane"` // dump keeps the released name
+}
+
+// OffsetRange is the messages in [From, End). An empty one is zero.
+type OffsetRange struct {
+	From queend.Offset `dump:"from"`
+	End  queend.Offset `dump:"end"`
+}
+
+// Contains reports whether an offset is in the range.
+func (r OffsetRange) Contains(off queend.Offset) bool { return r.From <= off && off < r.End }
+
+// Before returns the part of the range before an offset.
+func (r OffsetRange) Before(end queend.Offset) OffsetRange {
+	if end <= r.From {
+		return OffsetRange{}
+	}
+	return OffsetRange{r.From, min(r.End, end)}
 }
 
 // HasLease reports whether the cursor, which may be nil, has a lease, live or expired.

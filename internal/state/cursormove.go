@@ -12,6 +12,7 @@ import "queend"
 //	HeadAttempts              if HeadOffset is a later message               never
 //	Failures, Errors, Marks   for the later messages                         never
 //	Nack, and Cursor.Settled  always, so that an ack can be repeated (R34)   never
+//	Cursor.Completed          always                                         before the new offset
 
 // Passed returns the cursor after it has passed the messages up to last.
 func (c *Cursor) Passed(last queend.Offset) *Cursor {
@@ -34,7 +35,7 @@ func (c *Cursor) Passed(last queend.Offset) *Cursor {
 func (c *Cursor) SetTo(group queend.GroupID, next queend.Offset) Cursor {
 	set := Cursor{Group: group, Committed: next - 1}
 	if c != nil {
-		set.LastDelivery = c.LastDelivery
+		set.LastDelivery, set.Completed = c.LastDelivery, c.Completed.Before(next)
 	}
 	return set
 }
@@ -57,17 +58,6 @@ func (c *Cursor) Within(start queend.Offset) *Cursor {
 func (c *Cursor) HidesOnlyBefore(start queend.Offset) bool {
 	received := c.Marks().ReceivedFrom(0)
 	return len(received) > 0 && received[0].Early != Never && c.Inflight.SpanEnd() < start
-}
-
-// PassOne adds the event that takes a stored or implied cursor past its next message, or past any one of its jobs.
-func PassOne(rec *Record, p *Partition, g *Group, cur *Cursor, off queend.Offset) {
-	if !cur.Parallel(p) {
-		rec.Add(&CursorSet{Partition: p.ID, Cursor: *cur.Passed(off)})
-		return
-	}
-	edit := EditJobs(p, g, cur)
-	edit.Finish(off, off+1)
-	edit.AddTo(rec)
 }
 
 // EndDelay adds the event that clears the retry delay of an ordered cursor, which may be nil, if it has one.

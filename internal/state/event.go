@@ -69,6 +69,8 @@ const (
 	kindAnnotationSet
 	kindAnnotationGone
 	kindFirstOffsetSet
+	kindHashedTimerSet
+	kindEndsRecorded
 )
 
 // firstNewKind is the first kind of the latest data format.
@@ -128,6 +130,8 @@ var eventKinds = [...]struct {
 	kindAnnotationSet:  {"noteSet", func() Event { return new(AnnotationSet) }},
 	kindAnnotationGone: {"noteGone", func() Event { return new(AnnotationGone) }},
 	kindFirstOffsetSet: {"firstOffsetSet", func() Event { return new(FirstOffsetSet) }},
+	kindHashedTimerSet: {"hashedTimerSet", func() Event { return &TimerSet{Timer{JobHash: 1}} }}, // see decode
+	kindEndsRecorded:   {"endsRecorded", func() Event { return new(EndsRecorded) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -40,15 +40,21 @@ const (
 // All flag bits are taken, so further parts precede the cursor, in this order. Each begins with a
 // number that no group has.
 const (
-	failuresFirst = math.MaxUint64 - 2 // Failures, which need format 6
-	marksFirst    = math.MaxUint64 - 1 // Marks, which need format 5
-	errorsFirst   = math.MaxUint64     // WorkerErrors, which need format 5
-	nackFirst     = 0                  // a Nack, which needs format 4
+	completedFirst = math.MaxUint64 - 3 // Cursor.Completed, which needs format 7
+	failuresFirst  = math.MaxUint64 - 2 // Failures, which need format 6
+	marksFirst     = math.MaxUint64 - 1 // Marks, which need format 5
+	errorsFirst    = math.MaxUint64     // WorkerErrors, which need format 5
+	nackFirst      = 0                  // a Nack, which needs format 4
 )
 
 func (c *Cursor) encode(e *codec.Encoder) {
 	if c.Jobs() != nil {
 		panic("broker: a cursor was copied with its open jobs, and would forget which are done")
+	}
+	if c.Completed != (OffsetRange{}) {
+		e.Uint(completedFirst)
+		e.Offset(c.Completed.From)
+		e.Offset(c.Completed.End)
 	}
 	if l := c.Inflight; l != nil && l.Failures != nil {
 		e.Uint(failuresFirst)
@@ -126,6 +132,10 @@ func (c *Cursor) decode(d *codec.Decoder) {
 	var errors *WorkerErrors
 	var nack *Nack
 	number := d.Uint()
+	if number == completedFirst {
+		c.Completed = OffsetRange{d.Offset(), d.Offset()}
+		number = d.Uint()
+	}
 	if number == failuresFirst {
 		failures = decodeFailures(d)
 		number = d.Uint()
@@ -142,7 +152,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		nack = decodeNack(d)
 		number = d.Uint()
 	}
-	if number >= failuresFirst || number == nackFirst {
+	if number >= completedFirst || number == nackFirst {
 		d.Fail("a cursor is of no group")
 	}
 	c.Group = queend.GroupID(number)

@@ -150,6 +150,8 @@ func (v *JobsSet) apply(s *State, timestamp int64) {
 	old := p.Cursors.Find(g.ID)
 	if old == nil {
 		s.CursorsAdded++
+	} else {
+		cur.Completed = old.Completed
 	}
 	if old.Jobs() != nil {
 		cur.Inflight = old.Inflight

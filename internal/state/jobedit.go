@@ -28,7 +28,7 @@ func (x *JobEdit) Put(span JobSpan) { x.event.Spans = appendSpan(x.event.Spans, 
 // Set is Put for one job.
 func (x *JobEdit) Set(off queend.Offset, job JobState) { x.Put(JobSpan{off, off, job}) }
 
-// Finish makes the jobs in [from, end) done.
+// Finish makes the jobs in [from, end) done. Such an edit must go through outcome.Finish, which records why.
 func (x *JobEdit) Finish(from, end queend.Offset) {
 	if from < end {
 		x.Put(JobSpan{from, end - 1, JobState{Done: true}})
@@ -41,13 +41,18 @@ func (x *JobEdit) NoteDelivery(now int64) { x.event.LastDelivery = now }
 // Len returns the number of spans so far.
 func (x *JobEdit) Len() int { return len(x.event.Spans) }
 
+// Changes returns the spans so far, in order.
+func (x *JobEdit) Changes() []JobSpan {
+	slices.SortFunc(x.event.Spans, func(a, b JobSpan) int { return cmp.Compare(a.First, b.First) })
+	return x.event.Spans
+}
+
 // AddTo adds the changes to a record, if there are any. New jobs that they have overtaken go on waiting, in spans.
 func (x *JobEdit) AddTo(rec *Record) {
-	changes := x.event.Spans
+	changes := x.Changes()
 	if len(changes) == 0 {
 		return
 	}
-	slices.SortFunc(changes, func(a, b JobSpan) int { return cmp.Compare(a.First, b.First) })
 	event := x.event
 	event.Spans = make([]JobSpan, 0, len(changes))
 	for i := range changes {

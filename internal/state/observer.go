@@ -59,6 +59,9 @@ type Observer interface {
 	SpansReplaced(p *Partition, g *Group, replaced []*JobSpan, span *JobSpan)
 	JobsChanged(p *Partition, g *Group, changes []JobSpan, finished int64)
 
+	// Cancelled reports a new annotation of Cancellation.
+	Cancelled(*AnnotationKey)
+
 	DeadLetterAdded(*DeadLetter)
 	DeadLetterRemoved(*DeadLetter)
 	FlagsChanged()
@@ -100,6 +103,7 @@ func (noObserver) FlowRemoved(*Flow)                                  {}
 func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
 func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
+func (noObserver) Cancelled(*AnnotationKey)                           {}
 func (noObserver) FlagsChanged()                                      {}
 func (noObserver) TimerRemoved(Key)                                   {}
 func (noObserver) TimerAdded(*Timer)                                  {}

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/disk/codec"
 )
 
-// The results and unusual outcomes of a queue's jobs are messages of a hidden queue (see package outcome). That has the
+// The outcomes of a queue's jobs are messages of a hidden queue (see package outcome). That has the
 // name of HistoryQueue, which every release hides and trims, so it needs no new data format. Its tenant is made from
 // the number of the user's queue. Its outcome partitions are named "<content>/<group>".
 
@@ -62,6 +63,15 @@ func (s *State) NeedsOutcomePartition(p *Partition) bool {
 	return group == "" || owner.Groups[group] != nil
 }
 
+// EndsRecorded sets State.EndsSince. The first record of format 7 has it.
+type EndsRecorded struct {
+	Since int64 `dump:"since"`
+}
+
+func (v *EndsRecorded) encode(e *codec.Encoder) { e.Byte(kindEndsRecorded); e.Int(v.Since) }
+func (v *EndsRecorded) decode(d *codec.Decoder) { v.Since = d.Int() }
+func (v *EndsRecorded) apply(s *State, _ int64) { s.EndsSince = v.Since }
+
 // OutcomeSlots say where a record's next outcomes of one queue go, as TimerSlots do for timers.
 type OutcomeSlots struct {
 	Queue queend.QueueID
@@ -70,6 +80,9 @@ type OutcomeSlots struct {
 
 // ResultRetention returns how long the outcomes of jobs are kept, in microseconds (J5).
 func (o *Options) ResultRetention() int64 { return cmp.Or(o.ResultRetentionSeconds*Second, Day) }
+
+// HasUniqueJobs reports whether an id names at most one unfinished job of its pool or partition (J11).
+func (o *Options) HasUniqueJobs() bool { return o.Parallel && o.DedupWindowSeconds > 0 }
 
 // JobHome returns the name under which the jobs of a partition are known: that of its pool, or else its own.
 func JobHome(partition string) string {

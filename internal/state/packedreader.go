@@ -154,8 +154,12 @@ func (r *recordReader) runs(p *Partition, runs index.Runs) {
 }
 
 func (r *recordReader) cursor(p *Partition, c *Cursor) {
-	head := uint64(r.number())
-	*c = Cursor{Group: queend.GroupID(head / cursorForms)}
+	head := r.number()
+	*c = Cursor{}
+	if head < 0 {
+		head, c.Completed = -head, OffsetRange{p.First + r.offset(), p.End - r.offset()}
+	}
+	c.Group = queend.GroupID(uint64(head) / cursorForms)
 	if head%cursorForms == inflightCursor {
 		d := codec.Decoder{Buf: []byte(r.text(r.count()))}
 		c.decode(&d)

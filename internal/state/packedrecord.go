@@ -16,6 +16,7 @@ import (
 //	        | dead letters, blocked | number of runs | of cold runs | of cursors | id | runs | cold runs | cursors |
 //	run:    | file | first | last | payload from | position | size | bytes | last time |
 //	cursor: | group, form | committed | last delivery | settled from | settled to | id, if settledCursor |
+//	    or  | group and form, negated | completed from | completed end | and the rest as above |
 //	    or  | inflightCursor | length | the cursor as in the log |
 //	id:     | millisecond | 10 bytes |
 //
@@ -155,7 +156,12 @@ func (p *Partition) appendCursor(b []byte, c *Cursor) []byte {
 	if c.Settled.IsZero() {
 		form = plainCursor
 	}
-	b = appendVarints(b, int64(c.Group)*cursorForms+form, int64(p.End-c.Committed), p.LastUse-c.LastDelivery,
+	if head := int64(c.Group)*cursorForms + form; c.Completed == (OffsetRange{}) {
+		b = appendVarints(b, head)
+	} else {
+		b = appendVarints(b, -head, int64(c.Completed.From-p.First), int64(p.End-c.Completed.End))
+	}
+	b = appendVarints(b, int64(p.End-c.Committed), p.LastUse-c.LastDelivery,
 		int64(p.End-c.SettledFrom), int64(p.End-c.SettledTo))
 	if form == settledCursor {
 		b = appendTimedID(b, c.Settled, c.LastDelivery)

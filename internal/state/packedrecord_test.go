@@ -38,6 +38,8 @@ func fillExtremely(t *testing.T, r *rand.Rand, target any, except ...string) {
 			for at := range field.Len() {
 				field.Index(at).SetUint(r.Uint64() * uint64(n))
 			}
+		case field.Type() == reflect.TypeFor[OffsetRange]():
+			fillExtremely(t, r, field.Addr().Interface())
 		default:
 			t.Fatalf("%T.%s must be transient, or join the record and this test", target, name)
 		}

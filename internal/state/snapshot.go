@@ -133,6 +133,9 @@ func (s *State) snapshotGlobals(e *codec.Encoder) {
 		e.Bool(s.PopMaintenance)
 		s.snapshotTotals(e)
 	})
+	if s.EndsSince != 0 {
+		e.Entry((&EndsRecorded{s.EndsSince}).encode)
+	}
 	if s.SpoolPosition != (SpoolPosition{}) {
 		e.Entry((&SpoolDrained{s.SpoolPosition}).encode)
 	}

@@ -35,8 +35,9 @@ type State struct {
 	PopMaintenance bool // pops return nothing (R121)
 	Totals         Totals
 
-	// OutcomesSince is the time since which every record was made by a version that keeps the outcomes of jobs, or 0.
-	OutcomesSince int64
+	// EndsSince is the time since which every end of a job is recorded, or 0 in a cluster that is not upgraded yet.
+	// OutcomesSince is the same for the unusual ends, which format 6 has too.
+	EndsSince, OutcomesSince int64
 
 	// The highest numbers given so far. Numbers are never reused.
 	LastQueue     queend.QueueID
@@ -57,6 +58,7 @@ type State struct {
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
 	cancels         map[queend.PartitionID]int   // how many annotations of Cancellation each partition has
 	delayed, named  firingOrder                  // the timers in firing order, without and with Timer.Named
+	timerJobs       tree[hashedTimer]            // the timers by JobHash
 	seed            maphash.Seed                 // the hash seed of publicIDs and Queue.ByName; it affects no result
 	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
 	unindexed       []*Partition                 // partitions with ids that are not in TailIDs yet, see IndexStep
@@ -90,6 +92,7 @@ func New() *State {
 		TimerBodies:    map[queend.PartitionID]int64{},
 		delayed:        newFiringOrder(),
 		named:          newFiringOrder(),
+		timerJobs:      newTree(byJobHash),
 		seed:           maphash.MakeSeed(),
 		tracker:        dirtyTracker{epoch: firstEpoch},
 		Observer:       noObserver{},

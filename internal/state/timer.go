@@ -18,7 +18,9 @@ type Timer struct {
 	Body    Address `dump:"body"`
 	// BodyBytes bounds the size of the body, so that a reader can bound its memory in advance.
 	BodyBytes int64 `dump:"bodyBytes"`
-	// After a refused firing (T15):
+	// JobHash finds the timer by the id of its job. It is 0 in a timer from before format 7.
+	JobHash uint64 `dump:"jobHash,omitzero"`
+	// After a refused firing (T15), or while it follows another job (J11):
 	RetryAt   int64  `dump:"retryAt,omitzero"`
 	Attempts  int64  `dump:"attempts,omitzero"`
 	LastError string `dump:"lastError,omitzero"`
@@ -54,16 +56,24 @@ func (c *Clock) DeliverAt(t *Timer) int64 {
 func (t *Timer) pack() packed {
 	e := codec.Encoder{Buf: appendNumbers(make([]byte, 0, 64), t.nextAttempt())}
 	t.encodeFields(&e)
-	e.Bool(t.Named)
+	t.encodeAdded(&e)
 	return pack(t.Key, string(e.Buf))
 }
 
 func unpackTimer(p packed) Timer {
 	t, d := Timer{Key: p.key()}, codec.Decoder{Buf: []byte(p.fields()[8:])}
 	t.decodeFields(&d)
-	t.Named = d.Bool()
+	t.decodeAdded(&d)
 	return t
 }
+
+// encodeAdded writes the fields that the first kinds of TimerSet lack.
+func (t *Timer) encodeAdded(e *codec.Encoder) {
+	e.Bool(t.Named)
+	e.Fixed64(t.JobHash)
+}
+
+func (t *Timer) decodeAdded(d *codec.Decoder) { t.Named, t.JobHash = d.Bool(), d.Fixed64() }
 
 func (t *Timer) encodeFields(e *codec.Encoder) {
 	e.Int(t.Due)
@@ -88,26 +98,36 @@ func (t *Timer) decodeFields(d *codec.Decoder) {
 type TimerSet struct{ Timer }
 
 func (v *TimerSet) encode(e *codec.Encoder) {
-	if v.marked() {
+	switch {
+	case v.JobHash != 0:
+		e.Byte(kindHashedTimerSet)
+	case v.marked():
 		e.Byte(kindMarkedTimerSet)
-	} else {
+	default:
 		e.Byte(kindTimerSet)
 	}
 	v.Key.encode(e)
 	v.encodeFields(e)
+	if v.JobHash != 0 {
+		v.encodeAdded(e)
+	}
 }
 
-// decode expects Named to say whether the event is of the marked kind.
+// decode expects Named to say whether the event is of the marked kind, and JobHash whether it is of the hashed one.
 func (v *TimerSet) decode(d *codec.Decoder) {
 	v.Key = decodeKey(d)
 	v.decodeFields(d)
 	v.Named = v.Named != LooksNamed(v.Due)
+	if v.JobHash != 0 {
+		v.decodeAdded(d)
+	}
 }
 
 func (v *TimerSet) apply(s *State, _ int64) {
 	item := v.pack()
 	s.forgetTimer(s.Timers.set(s, item))
 	s.orderOf(&v.Timer).add(item)
+	s.timerJobs.Set(hashedTimer{v.JobHash, item})
 	s.TimerBodies[v.Body.Partition] += v.BodyBytes
 	s.Observer.TimerAdded(&v.Timer)
 }
@@ -129,6 +149,7 @@ func (s *State) forgetTimer(old packed) {
 	}
 	t := unpackTimer(old)
 	s.orderOf(&t).remove(old)
+	s.timerJobs.Delete(hashedTimer{t.JobHash, old})
 	partition := t.Body.Partition
 	if s.TimerBodies[partition] -= t.BodyBytes; s.TimerBodies[partition] == 0 {
 		delete(s.TimerBodies, partition)

@@ -48,6 +48,7 @@ type IDLookup struct {
 	coldSearched   map[coldKey]queend.Offset // how far a search of many cold runs has come
 	pinned         []queend.FileID
 	thawed         <-chan struct{} // see WaitsFor
+	messages       *MessageLoader  // see Messages
 }
 
 // Match is an id that was found.
@@ -92,6 +93,14 @@ func (s *Store) NewTolerantLookup() *IDLookup {
 	return &IDLookup{store: s, local: true, tolerant: true}
 }
 
+// Messages returns a loader whose reads Load does too. It is for a plan that seldom needs a whole message.
+func (l *IDLookup) Messages() *MessageLoader {
+	if l.messages == nil {
+		l.messages = l.store.NewLoader(&Patience{Context: context.Background()})
+	}
+	return l.messages
+}
+
 // Release unpins the files of the noted reads, and drops what was loaded.
 func (l *IDLookup) Release() {
 	l.unpin()
@@ -116,6 +125,7 @@ func (l *IDLookup) reset() {
 	clear(l.indexReads)
 	clear(l.coldSearched)
 	clear(l.damaged)
+	l.messages = nil
 }
 
 // clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
@@ -307,6 +317,11 @@ func (l *IDLookup) Load() error {
 		l.thawed = nil
 	}
 	l.loadIndexReads()
+	if l.messages != nil {
+		if err := l.messages.Load(); err != nil {
+			return err
+		}
+	}
 	if !l.Pending() {
 		return nil
 	}
@@ -392,6 +407,9 @@ func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
 // Pending reports whether Load has something to read or to wait for.
 func (l *IDLookup) Pending() bool {
 	reads := len(l.partReads) + len(l.timeReads) + len(l.timestampReads) + len(l.findReads) + len(l.indexPending)
+	if l.messages != nil {
+		reads += len(l.messages.want)
+	}
 	return reads > 0 || l.AwaitsThaw()
 }
 

@@ -1,6 +1,7 @@
 package timer
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -19,9 +19,16 @@ import (
 // stored is a timer as it was at one moment, with its body.
 type stored struct {
 	state.Timer
-	body  produce.TimerBody
+	body  state.TimerBody
 	err   error // why the body is unknown
 	retry bool  // err is an I/O error and not damage, so a later read may succeed
+}
+
+// withoutPayload returns what names the job of a body, which does not keep a whole block in memory.
+func withoutPayload(b *state.TimerBody) state.TimerBody {
+	names := state.TimerBody{Partition: b.Partition, Cron: b.Cron}
+	names.ID, names.TxnID = b.ID, bytes.Clone(b.TxnID)
+	return names
 }
 
 // errBodyGone means that the timer has ended since, or that a repair has dropped its body.
@@ -114,7 +121,7 @@ func readAdjacent(view *store.View, timers []*stored) (done int, failed error) {
 		var err error
 		if len(messages[i].Payload) == 0 { // a scrub has found it unused
 			timers[i].err = unreadable(errBodyGone)
-		} else if timers[i].body, err = produce.DecodeTimerBody(&messages[i]); err != nil {
+		} else if timers[i].body, err = state.DecodeTimerBody(&messages[i]); err != nil {
 			timers[i].err, failed = unreadable(err), firstFailure(failed, err)
 		}
 	}

@@ -30,14 +30,8 @@ type Call struct {
 	schedules []schedule // one for each operation; nil until prepare has run
 	size      int        // an upper bound of the bytes that the schedules add to the record
 
-	loaded  map[state.Address]cancelled // read from the bodies of timers to cancel; zero if unreadable
-	missing []state.Timer               // timers to cancel whose bodies are not loaded yet
-}
-
-// cancelled is what the result of a cancel takes from the timer's body.
-type cancelled struct {
-	txn  []byte
-	cron string
+	loaded  map[state.Address]*stored // the timers that it ends, without their payloads
+	missing []state.Timer             // those whose bodies are not loaded yet
 }
 
 // NewCall checks operations. producer is the subject of the caller's token, or nil.
@@ -202,8 +196,12 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	if err := c.protect(i, &body); err != nil {
 		return err
 	}
+	if found && c.svc.recordsEnds(t.Queue()) && old.JobHash != 0 &&
+		old.JobHash != state.JobHash(t.Queue(), body.TxnID, state.JobHome(body.Partition)) {
+		c.svc.cancel(rec, c.withBody(old)) // its key passes to another job
+	}
 	res.MessageID, res.DeliverAt = id, c.svc.state.Clock.DeliverAt(&t)
-	c.svc.producer.AddTimer(rec, t, &body)
+	engine.AddTimer(c.svc.engine, rec, t, &body)
 	return nil
 }
 
@@ -217,7 +215,7 @@ func (c *Call) acceptOptions(i int) (produce.MessageOptions, error) {
 }
 
 // protect encrypts the body of operation i if its queue requires that (T18).
-func (c *Call) protect(i int, body *produce.TimerBody) error {
+func (c *Call) protect(i int, body *state.TimerBody) error {
 	queue := c.ops[i].Queue
 	encrypts, reason := c.svc.state.Encrypts(c.tenant, queue), ""
 	switch envelope := c.schedules[i].envelope; {
@@ -247,17 +245,22 @@ func (c *Call) planCancel(rec *state.Record, i int) {
 		res.Status = Absent
 		return
 	}
-	was, known := c.loaded[t.Body]
+	was := c.withBody(t)
+	res.Status, res.TxnID, res.Cron = Cancelled, was.body.TxnID, was.body.Cron
+	c.svc.cancel(rec, was)
+}
+
+// withBody returns a timer that the call ends. The result counts only if the plan is ready.
+func (c *Call) withBody(t state.Timer) *stored {
+	was := &stored{Timer: t, err: errBodyGone}
 	if p := c.svc.state.Partitions.Get(t.Body.Partition); p != nil && p.InTail(t.Body.Offset) && t.Body.Offset < p.End {
-		m := p.Tail.Message(t.Body.Offset)
-		body, _ := produce.DecodeTimerBody(&m) //nolint:errcheck // a damaged timer must still be cancellable
-		was, known = cancelled{body.TxnID, body.Cron}, true
-	}
-	if !known {
+		was.body, was.err = state.DecodeTimerBody(new(p.Tail.Message(t.Body.Offset)))
+	} else if loaded := c.loaded[t.Body]; loaded != nil {
+		was.body, was.err = loaded.body, loaded.err
+	} else {
 		c.missing = append(c.missing, t)
 	}
-	res.Status, res.TxnID, res.Cron = Cancelled, was.txn, was.cron
-	rec.Add(&state.TimerGone{Key: t.Key})
+	return was
 }
 
 // Load implements engine.Rider. A damaged body is no error, because its timer must still be
@@ -270,13 +273,13 @@ func (c *Call) Load() error {
 		return nil
 	}
 	if c.loaded == nil {
-		c.loaded = map[state.Address]cancelled{}
+		c.loaded = map[state.Address]*stored{}
 	}
 	for t := range c.svc.withBodies(engine.Request, c.missing) {
 		if t.err != nil {
 			c.svc.engine.Tasks.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
 		}
-		c.loaded[t.Body] = cancelled{bytes.Clone(t.body.TxnID), t.body.Cron}
+		c.loaded[t.Body] = &stored{body: withoutPayload(&t.body), err: t.err}
 	}
 	c.missing = nil
 	return nil

@@ -8,12 +8,6 @@ import (
 	"queend/internal/state"
 )
 
-// HasAny reports whether a queue, which need not exist, has timers. The caller holds the lock.
-func (svc *Service) HasAny(queue state.QueueKey) bool {
-	key, possible := keyOf(queue.Tenant, queue.Name, "")
-	return possible && svc.state.Timers.Count(key) > 0
-}
-
 // CancelFor cancels the timers of a queue that would push to a matching partition, and returns how many. Only its body
 // names that partition, so it reads all of them. After an error some may be left, which a repeated call cancels.
 func (svc *Service) CancelFor(
@@ -80,7 +74,7 @@ func (c *partitionCancel) cancel(read []stored) error {
 			const text = "cancel timer %q of queue %q first, because its partition is unknown: %v"
 			return engine.Refuse(engine.CodeConflict, fmt.Sprintf(text, t.Name, t.Space, t.err))
 		case c.matches(t.body.Partition):
-			rec.Add(&state.TimerGone{Key: t.Key})
+			svc.cancel(rec, t)
 			n++
 		}
 	}

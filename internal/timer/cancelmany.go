@@ -32,7 +32,8 @@ const (
 	cancelAhead = 64
 )
 
-// CancelMany cancels the selected timers that are pending when it begins (T30). It reads no bodies.
+// CancelMany cancels the selected timers that are pending when it begins (T30). It reads their bodies only
+// in a job queue.
 //
 // After an error or a crash some of them may be left, which a repeated call cancels.
 func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellation, err error) {
@@ -49,7 +50,7 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 			end = min(end, svc.state.Clock.Cutoff(*s.Before))
 		}
 	})
-	var step []state.Key
+	var step []state.Timer
 	selected := 0
 	for t := range withPrefix(timers, s) {
 		if t.Created >= end {
@@ -59,7 +60,7 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 		if s.DryRun {
 			continue
 		}
-		step = append(step, t.Key)
+		step = append(step, t)
 		if len(step) == cancelStep {
 			res.Cancelled, step = res.Cancelled+svc.cancelCreatedBefore(step, end), step[:0]
 		}
@@ -91,12 +92,26 @@ func withPrefix(timers state.View[state.Timer], s Selection) iter.Seq[state.Time
 
 // cancelCreatedBefore cancels timers in one record, and returns how many. It leaves out those that have
 // ended since they were selected, even if a new timer has taken the key.
-func (svc *Service) cancelCreatedBefore(keys []state.Key, end int64) (n int) {
+func (svc *Service) cancelCreatedBefore(step []state.Timer, end int64) (n int) {
+	var recordsEnds bool
+	svc.engine.Locked(func() { recordsEnds = len(step) > 0 && svc.recordsEnds(step[0].Queue()) })
+	bodies := map[state.Address]state.TimerBody{}
+	if recordsEnds {
+		for t := range svc.withBodies(engine.Request, step) {
+			if t.err == nil { // or it is cancelled without a record, like one that changes meanwhile
+				bodies[t.Body] = withoutPayload(&t.body)
+			}
+		}
+	}
 	svc.engine.Locked(func() {
 		rec := svc.engine.Begin()
-		for _, key := range keys {
-			if t, found := svc.state.Timers.Get(key); found && t.Created < end {
-				rec.Add(&state.TimerGone{Key: key})
+		for i := range step {
+			if t, found := svc.state.Timers.Get(step[i].Key); found && t.Created < end {
+				was, isRead := stored{Timer: t}, false
+				if was.body, isRead = bodies[t.Body]; !isRead {
+					was.err = errBodyGone
+				}
+				svc.cancel(rec, &was)
 				n++
 			}
 		}

@@ -22,7 +22,6 @@ func (svc *Service) removeUnusedPartitions() {
 		return
 	}
 	svc.cleanupAt = now + unusedTime
-	svc.engine.LockedFor(engine.TaskTimers, svc.dropEmptyIndexes)
 	svc.eachBodyPartition(engine.TaskTimers, func(partitions []*state.Partition) {
 		rec := svc.engine.Begin()
 		for _, p := range partitions {

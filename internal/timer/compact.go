@@ -189,7 +189,7 @@ func (svc *Service) moveStep(step []stored, at cuts) {
 			svc.unmovable[t.Body.Partition] = *t
 			at[t.Body.Partition] = min(at[t.Body.Partition], t.Body.Offset)
 		default:
-			svc.producer.MoveTimer(rec, current, &t.body)
+			engine.MoveTimer(svc.engine, rec, current, &t.body)
 		}
 	}
 	svc.engine.Commit(rec)

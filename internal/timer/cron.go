@@ -116,11 +116,3 @@ func (r *recurrence) repetition(t time.Time) (start, end time.Time, repeated boo
 	end = start.Add(time.Duration(before-after) * time.Second)
 	return start, end, t.Before(end)
 }
-
-// slotLayout is the suffix that makes the transaction id of each firing unique.
-const slotLayout = "@2006-01-02T15:04:05Z"
-
-// slotTxn returns the transaction id of one firing.
-func slotTxn(txn []byte, slot int64) []byte {
-	return time.UnixMicro(slot).UTC().AppendFormat(txn[:len(txn):len(txn)], slotLayout)
-}

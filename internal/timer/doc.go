@@ -1,7 +1,7 @@
 // Package timer schedules, cancels, lists and fires timers. A timer pushes one message when it is due,
 // or one for each slot of a cron expression.
 //
-// Memory holds only a small [state.Timer]. The rest is its body: a [produce.TimerBody] in a hidden
+// Memory holds only a small [state.Timer]. The rest is its body: a [state.TimerBody] in a hidden
 // queue, which is logged, flushed, compressed, backed up and replicated like any message.
 //
 // A firing reads the bodies without the state lock. Under the lock it checks that each timer is
@@ -16,7 +16,8 @@
 //	body.go                         reading bodies
 //	cleanup.go, compact.go          freeing the space of bodies that no timer uses
 //	read.go, search.go              looking timers up
-//	jobindex.go                     finding them by the id of their job
+//	job.go                          what a firing or a cancel means for the job of a timer
+//	unhashed.go                     the timers from before format 7
 //
 // Comments cite rules such as T6, which docs/rules/timer-rules.md defines.
 //

@@ -23,6 +23,7 @@ type firing struct {
 	item   produce.PushItem
 	recurs bool
 	next   int64 // the next slot of a recurring timer
+	waits  bool  // its last plan has found the job that it follows unfinished
 	idle   bool  // the timer moves to next without pushing a message; see slots.current
 }
 
@@ -39,6 +40,7 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 		Payload: PayloadOf(b), Options: produce.OptionsOf(&b.Message),
 	}
 	produce.SetID(&f.item, b.ID)
+	produce.MarkFired(&f.item, b.Follows && b.Cron == "")
 	if b.Encrypted {
 		produce.MarkEncrypted(&f.item, true)
 		produce.MarkConfidential(&f.item)
@@ -50,14 +52,14 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	if r, t.err = parseRecurrence(b.Cron, b.Zone); t.err == nil {
 		all := svc.slotsOf(r, t.Created)
 		slot, fires := all.current(t.Due, wallNow)
-		f.item.TxnID = slotTxn(b.TxnID, slot)
+		f.item.TxnID = state.SlotTxn(b.TxnID, slot)
 		f.next, f.recurs = all.after(wallNow)
 		f.idle = !fires && f.recurs
 	}
 }
 
 // PayloadOf returns the payload that a timer pushes, which may be encrypted.
-func PayloadOf(b *produce.TimerBody) []byte {
+func PayloadOf(b *state.TimerBody) []byte {
 	if b.Encrypted {
 		return b.Payload
 	}
@@ -148,9 +150,10 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	rec := svc.engine.Begin()
 	p := svc.producer.NewPushPlan(rec, lookup, step[0].Tenant, producerOf(&step[0].body))
 	p.Size, p.Envelopes, ready = len(step), envelopes, true
-	duplicates := 0
+	fired, duplicates := 0, 0
 	for _, f := range step {
-		switch out, ok := p.Add(&f.item); {
+		out, ok := p.Add(&f.item)
+		switch f.waits = out.Status == produce.PushScheduled; {
 		case !ok:
 			ready = false
 		case out.Status == produce.PushFailed:
@@ -159,7 +162,8 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 			return true, errRepeat
 		case out.Status == produce.PushDuplicate:
 			duplicates++
-		default:
+		case !f.waits:
+			fired++
 			svc.carryCancels(rec, f, func() state.Address { return p.AddressOf(&f.item, &out.PushResult) })
 		}
 	}
@@ -180,18 +184,22 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 		return true, errQueueFull
 	}
 	for _, f := range step {
-		svc.end(rec, f)
+		if f.waits {
+			svc.postpone(rec, f.Timer)
+		} else {
+			svc.end(rec, f)
+		}
 	}
 	p.Finish()
 	svc.engine.Commit(rec)
 	svc.producer.Capacity.MakeRoom()
-	svc.producer.CountFired(len(step) - duplicates)
-	svc.counters.Fired += uint64(len(step) - duplicates)
+	svc.producer.CountFired(fired)
+	svc.counters.Fired += uint64(fired)
 	svc.counters.Duplicates += uint64(duplicates)
 	return true, nil
 }
 
-func producerOf(b *produce.TimerBody) *string {
+func producerOf(b *state.TimerBody) *string {
 	if !b.HasProducer {
 		return nil
 	}
@@ -207,7 +215,7 @@ func (svc *Service) end(rec *state.Record, f *firing) {
 	}
 	body := f.body
 	body.ID = svc.engine.MintID(rec.Timestamp)
-	svc.producer.AddTimer(rec, state.Timer{Key: f.Key, Due: f.next, Named: true, Created: f.Created}, &body)
+	engine.AddTimer(svc.engine, rec, state.Timer{Key: f.Key, Due: f.next, Named: true, Created: f.Created}, &body)
 }
 
 // maxErrorBytes bounds the last error of a timer, which stays in memory.
@@ -253,7 +261,7 @@ func (svc *Service) fileDeadLetter(f *firing, failure deadletter.Failure) {
 		}
 	}
 	rec := svc.engine.Begin()
-	svc.deadLetters.File(rec, DeadLetterGroup, p, &deadletter.Entry{Failure: failure, Message: m})
+	svc.deadLetters.FileTimer(rec, p, &deadletter.Entry{Failure: failure, Message: m})
 	svc.end(rec, f)
 	svc.engine.Commit(rec)
 	svc.counters.DeadLetters++

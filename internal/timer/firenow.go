@@ -75,6 +75,9 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 		fired.Duplicate, refused = svc.counters.Duplicates > duplicates, asRefusal(refused)
 		return ready
 	})
+	if f.waits && refused == nil {
+		refused = engine.Refuse(engine.CodeConflict, "the timer is due now, but waits for the unfinished job with its id")
+	}
 	if err = cmp.Or(err, refused); err != nil {
 		return Fired{}, err
 	}

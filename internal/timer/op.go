@@ -33,6 +33,7 @@ type Op struct {
 	TimeZone  string                 // of Cron; "" is UTC
 	Options   produce.MessageOptions // of the message; its lifetime begins when the timer fires
 	Jobs      bool                   // a queue that does not exist is created at once, with the preset for jobs
+	Follow    bool                   // see state.TimerBody.Follows
 }
 
 func (op *Op) delay() produce.Delay { return produce.Delay{Micros: op.Delay, Absolute: op.Instant} }
@@ -99,7 +100,7 @@ func (svc *Service) checkOps(ops []Op) error {
 }
 
 // MaxCronTxnBytes bounds the transaction id of a recurring timer, to which each message adds its slot.
-const MaxCronTxnBytes = produce.MaxTxnBytes - len(slotLayout)
+const MaxCronTxnBytes = produce.MaxTxnBytes - len(state.SlotLayout)
 
 func (svc *Service) checkOp(i int, op *Op) error {
 	maxTxn := produce.MaxTxnBytes
@@ -121,6 +122,8 @@ func (svc *Service) checkOp(i int, op *Op) error {
 		return nil
 	case len(op.TxnID) == 0:
 		return badOp(i, "txn is required")
+	case op.Follow && !svc.engine.IsUpgraded():
+		return svc.engine.CheckUpgraded("follow")
 	case op.Cron == "" && op.TimeZone != "":
 		return badOp(i, "timeZone needs cron")
 	}

@@ -11,8 +11,8 @@ import (
 
 // schedule is what an operation that schedules has prepared without the lock.
 type schedule struct {
-	body     produce.TimerBody // without its id, and not encrypted
-	envelope []byte            // the encrypted payload, if its queue required that
+	body     state.TimerBody // without its id, and not encrypted
+	envelope []byte          // the encrypted payload, if its queue required that
 
 	recurrence *recurrence // nil: it fires once
 	firstSlot  int64       // in wall time
@@ -33,7 +33,7 @@ func (c *Call) estimate() (size int64) {
 	return min(size, c.svc.engine.Config.EntryMaxBytes)
 }
 
-const opOverhead = produce.MessageOverhead + produce.TimerOverhead
+const opOverhead = produce.MessageOverhead + engine.TimerOverhead
 
 // prepare decompresses, checks and encrypts payloads, and parses cron expressions.
 func (c *Call) prepare() (err error) {
@@ -57,7 +57,7 @@ func (c *Call) prepare() (err error) {
 		if TooDeep(s.body.Payload) {
 			return badOp(i, "payload is nested too deeply: it may have %d levels of objects and arrays", MaxDepth)
 		}
-		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + produce.TimerOverhead; int64(c.size) > c.svc.engine.Config.EntryMaxBytes {
+		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + engine.TimerOverhead; int64(c.size) > c.svc.engine.Config.EntryMaxBytes {
 			return engine.Reject(engine.CodePayloadTooLarge, ReasonCallTooLarge, "too large: the timers of one call exceed QUEEN_ENTRY_MAX_BYTES")
 		}
 		if err := c.prepareRecurrence(i); err != nil {
@@ -68,9 +68,10 @@ func (c *Call) prepare() (err error) {
 	return nil
 }
 
-func (c *Call) bodyOf(op *Op) (b produce.TimerBody) {
+func (c *Call) bodyOf(op *Op) (b state.TimerBody) {
 	b.TxnID, b.Headers, b.Payload, b.ClientEncrypted = op.TxnID, op.Headers, op.Payload, op.Encrypted
 	b.Partition, b.Cron, b.Zone = cmp.Or(op.Partition, state.DefaultPartition), op.Cron, op.TimeZone
+	b.Follows = op.Follow
 	if c.producer != nil {
 		b.Producer, b.HasProducer = []byte(*c.producer), true
 	}

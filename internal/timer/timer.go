@@ -32,10 +32,7 @@ type Service struct {
 	vacated    cuts                          // what the last round emptied, and the next one removes
 	unmovable  map[queend.PartitionID]stored // a timer whose unreadable body blocks the partition
 
-	indexing sync.Mutex // held during a step of IndexJobs, and taken before the state lock
-
 	// The state lock guards the rest.
-	jobs     map[state.QueueKey]*jobIndex
 	armedAt  int64                   // when the wheel sends the next Signal, or Never
 	full     map[state.QueueKey]hold // the queues whose timers wait for room
 	counters Counters
@@ -48,7 +45,7 @@ func New(e *engine.Engine, st *store.Store, producer *produce.Service, deadLette
 	svc := &Service{
 		engine: e, state: e.State, store: st, producer: producer, deadLetters: deadLetters,
 		Signal: make(chan struct{}, 1), armedAt: state.Never, full: map[state.QueueKey]hold{},
-		unmovable: map[queend.PartitionID]stored{}, jobs: map[state.QueueKey]*jobIndex{},
+		unmovable: map[queend.PartitionID]stored{},
 	}
 	svc.wheelKind = e.Wheel.Register(svc.onWheel)
 	return svc

@@ -88,7 +88,7 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *pr
 	err := s.Object(func(key []byte) error {
 		switch string(key) {
 		case "queue", "partition", "transactionId", "payload", "headers", "traceId", "delayMs", "deliverAt", "priority",
-			"ttlSeconds", "preset":
+			"ttlSeconds", "preset", "replace":
 		default:
 			if string(key) == "data" && rules.dataAlias {
 				break
@@ -144,6 +144,11 @@ func setItemField(it *produce.PushItem, hasQueue *bool, before *produce.PushItem
 		return setDelay(it, key, v)
 	case "priority", "ttlSeconds":
 		httpx.ReadOption(key, v, &it.Options)
+		return nil
+	case "replace":
+		if it.Replace = string(v.Raw) == "true"; !it.Replace && string(v.Raw) != "false" && v.Kind != jsonscan.Null {
+			return errField(key, "must be true or false")
+		}
 		return nil
 	case "preset":
 		it.Jobs = httpx.IsJobsPreset(v)

@@ -35,6 +35,30 @@ func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (
 	return &progressStored{true, cancelled}, err
 }
 
+type logRequest struct {
+	jobSelector
+	LeaseID string   `json:"leaseId" body:"required"`
+	Lines   []string `json:"lines" body:"required"`
+}
+
+type logStored struct {
+	progressStored
+	Stored int `json:"stored"` // the first so many lines; the others are cut
+}
+
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/log", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("log", addLog), httpx.Awaits|httpx.Strict, selectorParams)
+
+// addLog follows rule J10.
+func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*logStored, error) {
+	scope, ref, err := body.target(r)
+	if err != nil {
+		return nil, err
+	}
+	stored, cancelled, err := r.Broker.Jobs.Log(ctx, job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID}, body.Lines)
+	return &logStored{progressStored{true, cancelled}, stored}, err
+}
+
 // cancelledJob is the job for the first group that it was cancelled for, or else for the first of all.
 type cancelledJob struct {
 	wire.Job

@@ -29,6 +29,20 @@ func jobOf(queue string, j *job.Job) wire.Job {
 	if !j.DeadLetter.IsZero() {
 		out.DeadLetterID = j.DeadLetter.String()
 	}
+	for i := range j.History {
+		out.History = append(out.History, attemptOf(&j.History[i]))
+	}
+	return out
+}
+
+func attemptOf(a *job.Attempt) wire.JobAttempt {
+	out := wire.JobAttempt{
+		Attempt: a.Number, Outcome: string(a.Outcome), Worker: a.Worker, Error: a.Error,
+		StartedAt: wire.Instant(a.StartedAt).String(), EndedAt: wire.Instant(a.EndedAt).String(),
+	}
+	for _, line := range a.Log {
+		out.Log = append(out.Log, wire.JobLogLine{At: wire.Instant(line.Time).String(), Line: line.Text})
+	}
 	return out
 }
 

@@ -21,7 +21,7 @@ const (
 	maxWaitMS     = 60_000
 )
 
-const lookUpParams = selectorParams + " wait:boolean timeout:integer payload:boolean"
+const lookUpParams = selectorParams + " wait:boolean timeout:integer payload:boolean history:boolean"
 
 // waitOf returns for how many milliseconds a request waits for final states (J3).
 func waitOf(q *httpx.Query) int64 {
@@ -43,6 +43,7 @@ func lookUpTraits(r *httpx.Request) httpx.Traits {
 // lookUp makes its own context, because its wait does not count against StatementTimeout.
 func lookUp(r *httpx.Request, q job.Query) ([]job.Job, error) {
 	q.WaitMS, q.Payloads = waitOf(&r.Query), r.Query.Flag("payload", false)
+	q.History = r.Query.Flag("history", false)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
@@ -136,6 +137,31 @@ func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, 
 	}
 	found, err := lookUp(r, job.Query{Scope: scope, Jobs: body.IDs})
 	return &jobList{jobsOf(scope.Queue, found)}, err
+}
+
+type foundJobs struct {
+	Jobs    []wire.Job `json:"jobs"`
+	Partial bool       `json:"partial,omitempty"` // the search has stopped at a limit
+}
+
+var _ = Routes.Add("GET /api/v1/jobs", httpx.ReadOnly, httpx.Filtered, httpx.Answer("jobs", findJobs),
+	httpx.Strict, httpx.Params("id"))
+
+// findJobs follows rule J1.
+func findJobs(ctx context.Context, r *httpx.Request) (*foundJobs, error) {
+	id := r.Query.Text("id", "")
+	if id == "" {
+		r.Query.Reject("id", "required")
+	}
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	all, partial, err := r.Broker.Jobs.Search(ctx, r.Tenant, []byte(id))
+	found := &foundJobs{Jobs: make([]wire.Job, len(all)), Partial: partial}
+	for i := range all {
+		found.Jobs[i] = jobOf(all[i].Queue, &all[i].Job)
+	}
+	return found, err
 }
 
 type jobPage struct {

@@ -141,6 +141,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return readNonEmpty(key, v, &d.TimeZone)
 	case "payloadZstd":
 		return httpx.ReadBool(key, v, &d.Zstd)
+	case "follow":
+		return httpx.ReadBool(key, v, &d.Follow)
 	case "encrypted":
 		return httpx.ReadBool(key, v, &d.Encrypted)
 	case "priority", "ttlSeconds":

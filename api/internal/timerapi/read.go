@@ -57,6 +57,9 @@ func appendTimer(dst []byte, t *timer.Info) []byte {
 	if t.Options.TTLSeconds != 0 {
 		dst = httpx.AppendInt(dst, "ttlSeconds", int64(t.Options.TTLSeconds))
 	}
+	if t.Follow {
+		dst = httpx.AppendBool(dst, "follow", true)
+	}
 	if t.Cron != "" {
 		dst = httpx.AppendText(httpx.AppendText(dst, "cron", t.Cron), "timeZone", cmp.Or(t.TimeZone, "UTC"))
 	}

@@ -124,7 +124,7 @@ func (s *KeyScan) message(p *state.Partition, m *segment.Message) {
 			s.value(tr.Data, otherwise, describe)
 		}
 	case p.Queue.Name == state.TimersQueue:
-		body, err := produce.DecodeTimerBody(m)
+		body, err := state.DecodeTimerBody(m)
 		if err == nil && s.State.TimerBodies[p.ID] > 0 { // a partition that no timer needs stays for a while
 			s.value(body.Payload, otherwise, describe)
 		}

@@ -1,21 +1,7 @@
-// Package outcome keeps the results of jobs, and the reason for which a group has passed a message without completing
-// it (docs/rules/job-rules.md).
-//
-// A cursor only shows that a message is done. Whatever ends a job in an unusual way therefore adds an [Entry] to the
-// record that moves the cursor. A job that simply completes gets none, so the absence of an entry proves success, but
-// only for messages whose entries cannot be missing ([Reader.HasFullHistory]).
-//
-// An entry is a message in a hidden queue (state.OutcomeQueueKey), with the job's id as its transaction id. It is
-// thereby flushed, indexed, replicated, backed up and trimmed by the code for messages, and takes no memory of its own.
-// Each kind has an outcome partition for each group, so counting and listing need no search.
-//
-// Code that moves a cursor without an ack must add an entry with a [Writer], or its messages will read as completed.
 package outcome
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math/bits"
 
 	"queend"
 	"queend/internal/disk/codec"
@@ -28,32 +14,39 @@ type Kind uint8
 
 // The kinds of entries.
 const (
-	_         Kind = iota
-	Completed      // with a result
-	Filed          // it became a dead letter
-	Dropped        // it failed for good, without a dead letter
+	_ Kind = iota
+	Completed
+	Filed   // it became a dead letter
+	Dropped // it failed for good, without a dead letter
 	Expired
 	Cancelled
-	Replayed // a link to the message that its dead letter has become
-	Progress // the last that its worker has reported
-	Skipped  // only for a range, like the next two
-	Reopened // a seek has made it pending again, so its earlier entries are void
-	Unknown  // the cursor was moved for a reason that says nothing about the job
+	Replayed  // a link to the message that its dead letter has become
+	Progress  // the last that its worker has reported
+	Skipped   // only for a range, like the next two
+	Reopened  // format 6: a seek has made it pending again, so its earlier entries are void
+	Unknown   // it was imported as done from a source that does not say how it ended
+	Named     // the job with this id has an entry of its own
+	Renamed   // the id has passed to this job from an earlier one
+	Held      // the same for a delayed push that was cancelled, whose id stays a duplicate for the dedup window
+	Failed    // an attempt, like the next two
+	Postponed // its worker has handed it back without a failure
+	Lost      // its lease has expired
+	Logged    // lines of its log
 )
 
 // contents names the content of the outcome partition for each kind that concerns one job. The names are on disk.
 var contents = [...]string{
 	Completed: "completed", Filed: "filed", Dropped: "dropped", Expired: "expired", Cancelled: "cancelled",
-	Replayed: state.LinkContent, Progress: "progress",
+	Replayed: state.LinkContent, Progress: "progress", Named: nameContent, Renamed: nameContent,
+	Held: nameContent, Failed: attemptContent, Postponed: attemptContent, Lost: attemptContent, Logged: "log",
 }
 
-// The other outcome partitions. Of all but the first only the time of the newest entry matters.
 const (
-	rangeContent          = "ranges"
-	gapContent            = "doubts"
-	positionContent       = "positions"
-	leapContent           = "leaps"
-	raiseOutcomePartition = "raises"
+	nameContent    = "names"
+	attemptContent = "attempts"
+	// A listing of failed jobs must examine each message of a group that has unusual ranges.
+	usualRanges   = "passed" // completed, skipped and unknown
+	unusualRanges = "ranges"
 )
 
 // Job names a message.
@@ -80,20 +73,23 @@ func JobAt(p *state.Partition, off queend.Offset, id []byte) Job {
 
 // Entry is one outcome. Its payload is:
 //
-//	| version u8 = 1 | kind u8 | group | partition | offset | end | time | attempts | failures
-//	| worker: length, bytes | error: length, bytes | for a link, First and To | value: the rest |
+//	| version u8 | kind u8 | group | partition | offset | end | time | attempts | failures | worker | error
+//	| in version 2: started | home | id | gaps | for a log, LogBytes | for a link, First and To | value: the rest |
 //
-// Versions are on disk: add, never change.
+// Texts have their length first. The id is left out if the key has it. Versions are on disk: add, never change.
 type Entry struct {
 	Kind Kind
 	Job
 	End      queend.Offset // of a range, which begins at At and has no Home and ID; otherwise 0
+	gaps     []byte        // the offsets that a range leaves out; see Ranges
 	Time     int64         // when it happened; 0 stands for the time of its record
+	Started  int64         // the time of the last delivery, or 0
 	Attempts int64
 	Failures int64
 	Worker   string
 	Error    string // may be encrypted
-	Value    []byte // a result or progress, which may be encrypted
+	LogBytes int64  // of Logged: how much of its limit the attempt has used
+	Value    []byte // a result, progress or lines of a log, which may be encrypted
 
 	// For a link: the job before its first replay, and after this one. Job equals To in the link that leads back.
 	First, To Job
@@ -102,12 +98,33 @@ type Entry struct {
 	Group    queend.GroupID // 0: all
 	Stored   queend.Offset  // in its outcome partition
 	StoredAt int64
+	version  byte
 }
 
-const entryVersion = 1
+// The versions of an entry. A cluster writes the first until it is upgraded.
+const (
+	format6Entry byte = iota + 1
+	format7Entry
+)
 
-func (x *Entry) encode(e *codec.Encoder, group queend.GroupID) {
-	e.Byte(entryVersion)
+// Ended returns an entry for a job with what its group knew of it.
+func Ended(kind Kind, p *state.Partition, off queend.Offset, id []byte, job *state.JobState) Entry {
+	return Entry{
+		Kind: kind, Job: JobAt(p, off, id), Started: job.Claimed, Attempts: int64(job.Deliveries),
+		Failures: int64(job.Failures), Worker: job.Worker.String(), Error: job.Error.String(),
+	}
+}
+
+// CancelledBy is Ended for the job of an annotation.
+func CancelledBy(annotation *state.JobAnnotation, p *state.Partition, job *state.JobState) Entry {
+	return Ended(Cancelled, p, annotation.At.Offset, []byte(annotation.TxnID), job)
+}
+
+// LeadsBack reports whether the entry is the link of a replay's new message.
+func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
+
+func (x *Entry) encode(e *codec.Encoder, version byte, group queend.GroupID) {
+	e.Byte(version)
 	e.Byte(byte(x.Kind))
 	e.Uint(uint64(group))
 	encodeAddress(e, x.At)
@@ -117,6 +134,19 @@ func (x *Entry) encode(e *codec.Encoder, group queend.GroupID) {
 	e.Int(x.Failures)
 	e.Text(x.Worker)
 	e.Text(x.Error)
+	if version == format7Entry {
+		id := x.ID
+		if x.isKeyedByID(version) {
+			id = nil
+		}
+		e.Int(x.Started)
+		e.Text(x.Home)
+		e.Text(string(id))
+		e.Text(string(x.gaps))
+	}
+	if x.Kind == Logged {
+		e.Int(x.LogBytes)
+	}
 	if x.Kind == Replayed {
 		x.First.encode(e)
 		x.To.encode(e)
@@ -128,7 +158,7 @@ func (x *Entry) encode(e *codec.Encoder, group queend.GroupID) {
 func (x Entry) Redacted() []byte {
 	var e codec.Encoder
 	x.Value, x.Error = nil, ""
-	x.encode(&e, x.Group)
+	x.encode(&e, x.version, x.Group)
 	return e.Buf
 }
 
@@ -152,55 +182,30 @@ func decodeJob(d *codec.Decoder) Job { return Job{d.Text(), []byte(d.Text()), de
 // Decode reads a message of an outcome partition. The entry aliases it.
 func Decode(m *segment.Message) (x Entry, err error) {
 	d := codec.Decoder{Buf: m.Payload}
-	if version := d.Byte(); d.Err == nil && version != entryVersion {
+	if x.version = d.Byte(); d.Err == nil && x.version != format6Entry && x.version != format7Entry {
 		d.Fail("unknown version of the outcome of a job")
 	}
 	x.Kind, x.Group, x.At, x.End = Kind(d.Byte()), queend.GroupID(d.Uint()), decodeAddress(&d), d.Offset()
 	x.Time, x.Attempts, x.Failures, x.Worker, x.Error = d.Int(), d.Int(), d.Int(), d.Text(), d.Text()
+	if x.version == format7Entry {
+		x.Started, x.Home, x.ID, x.gaps = d.Int(), d.Text(), []byte(d.Text()), []byte(d.Text())
+	}
+	if x.Kind == Logged {
+		x.LogBytes = d.Int()
+	}
 	if x.Kind == Replayed {
 		x.First, x.To = decodeJob(&d), decodeJob(&d)
 	}
-	if x.End == 0 {
-		x.Home, x.ID = splitKey(m.TxnID)
+	if x.isKeyedByID(x.version) {
+		var home string
+		home, x.ID = splitKey(m.TxnID)
+		if x.version == format6Entry {
+			x.Home = home
+		}
 	}
 	if x.Time == 0 {
 		x.Time = m.Time
 	}
 	x.Value, x.Stored, x.StoredAt = d.Buf, m.Offset, m.Time
 	return x, d.Err
-}
-
-// key returns the transaction id of a job's entries. For most jobs that is their own, which keeps UUIDs compact and
-// ordered. Otherwise it is a zero byte, the length of the home, the home and the id.
-func (j *Job) key() []byte {
-	if j.Home == state.DefaultPartition && len(j.ID) > 0 && j.ID[0] != 0 {
-		return j.ID
-	}
-	e := codec.Encoder{Buf: make([]byte, 1, 4+len(j.Home)+len(j.ID))}
-	e.Text(j.Home)
-	return append(e.Buf, j.ID...)
-}
-
-func splitKey(key []byte) (home string, id []byte) {
-	rest, hasHome := bytes.CutPrefix(key, []byte{0})
-	if !hasHome {
-		return state.DefaultPartition, key
-	}
-	d := codec.Decoder{Buf: rest}
-	home = d.Text()
-	return home, d.Buf
-}
-
-// A range is stored under the one or two aligned blocks of offsets that it touches. The size of those blocks is the
-// lowest power of 16 that holds its length. A block therefore has few ranges, and an offset lies in few blocks.
-const (
-	levelBits = 4
-	levels    = 64 / levelBits
-)
-
-func levelOf(length queend.Offset) int { return max(bits.Len64(uint64(length-1))-1, 0) / levelBits }
-
-func blockKey(p queend.PartitionID, off queend.Offset, level int) []byte {
-	key := binary.AppendUvarint([]byte{byte(level)}, uint64(p))
-	return binary.AppendUvarint(key, uint64(off)>>(levelBits*(level+1)))
 }

@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"queend"
@@ -18,6 +19,11 @@ type Reader struct {
 	Now      int64
 	Ready    bool
 	Err      error // an entry could not be decoded
+}
+
+// ReaderOf returns the Reader for a plan that has only a lookup.
+func ReaderOf(s *state.State, lookup *store.IDLookup, now int64) Reader {
+	return Reader{State: s, Lookup: lookup, Messages: lookup.Messages(), Now: now, Ready: true}
 }
 
 // Needs passes on whether a query could be answered from memory.
@@ -38,16 +44,16 @@ func Partition(s *state.State, g *state.Group, kind Kind) *state.Partition {
 	return outcomePartitionOf(s, g, contents[kind])
 }
 
-// HoldsJobs reports whether the entries of an outcome partition concern one job each.
-func HoldsJobs(outcomePartition *state.Partition) bool {
-	content, _ := state.SplitOutcomePartitionName(outcomePartition.Name)
-	return slices.Contains(contents[:], content)
+// HasUnusualRanges reports whether a group has ranges of messages that have failed, expired or were cancelled.
+func HasUnusualRanges(s *state.State, g *state.Group) bool {
+	outcomePartition := outcomePartitionOf(s, g, unusualRanges)
+	return outcomePartition != nil && !outcomePartition.Empty()
 }
 
-// HasRanges reports whether a group has entries for ranges.
-func HasRanges(s *state.State, g *state.Group) bool {
-	outcomePartition := outcomePartitionOf(s, g, rangeContent)
-	return outcomePartition != nil && !outcomePartition.Empty()
+// HoldsJobs reports whether the entries of an outcome partition each tell something about one job.
+func HoldsJobs(outcomePartition *state.Partition) bool {
+	content, _ := state.SplitOutcomePartitionName(outcomePartition.Name)
+	return content != nameContent && slices.Contains(contents[:], content)
 }
 
 // At returns the entry at an offset of an outcome partition. Its Kind is 0 if it has been removed.
@@ -61,78 +67,132 @@ func (r *Reader) At(outcomePartition *state.Partition, off queend.Offset) Entry 
 	return entry
 }
 
-// maxExamined bounds the entries with one key that a search reads.
-const maxExamined = 32
+// maxExamined bounds the entries with one key that a search reads. A block has at most 64 ranges unless a group has
+// had its messages again.
+const maxExamined = 256
+
+// offsets yields the offsets of the entries with a key from an offset on, the newest first. The partition may be nil.
+func (r *Reader) offsets(outcomePartition *state.Partition, key []byte, from queend.Offset) iter.Seq[queend.Offset] {
+	return func(yield func(queend.Offset) bool) {
+		if outcomePartition == nil {
+			return
+		}
+		lo, hi := max(from, outcomePartition.Start), outcomePartition.End-1
+		for left := maxExamined; left > 0 && lo <= hi; left-- {
+			m, ready := r.Lookup.FindLast(outcomePartition, key, r.Now, lo, hi)
+			if !r.Needs(ready) || !m.Found || !yield(m.Offset) {
+				return
+			}
+			hi = m.Offset - 1
+		}
+	}
+}
+
+// each yields those entries.
+func (r *Reader) each(outcomePartition *state.Partition, key []byte, from queend.Offset) iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		for off := range r.offsets(outcomePartition, key, from) {
+			if entry := r.At(outcomePartition, off); entry.Kind == 0 || !yield(&entry) {
+				return
+			}
+		}
+	}
+}
 
 // last returns the newest entry with a key that was stored after a time and passes a test. Its Kind is 0 if there is
-// none, and Unknown if the search has given up.
+// none.
 func (r *Reader) last(outcomePartition *state.Partition, key []byte, after int64, keep func(*Entry) bool) Entry {
 	if outcomePartition == nil || outcomePartition.LastPush <= after {
 		return Entry{}
 	}
-	hi := outcomePartition.End - 1
-	for range maxExamined {
-		m, ready := r.Lookup.FindLast(outcomePartition, key, r.Now, outcomePartition.Start, hi)
-		if !r.Needs(ready) || !m.Found {
-			return Entry{}
-		}
-		entry := r.At(outcomePartition, m.Offset)
+	for entry := range r.each(outcomePartition, key, 0) {
 		if entry.StoredAt <= after {
-			return Entry{}
+			break
 		}
-		if keep(&entry) {
-			return entry
+		if keep(entry) {
+			return *entry
 		}
-		hi = m.Offset - 1
 	}
-	return Entry{Kind: Unknown, Time: r.Now}
+	return Entry{}
 }
 
 // Find returns a group's newest entry of a kind for a message, which was pushed at a time, or 0 if that is not known.
 func (r *Reader) Find(g *state.Group, kind Kind, job Job, pushed int64) Entry {
+	outcomePartition, wanted := Partition(r.State, g, kind), Entry{Kind: kind, Job: job}
+	if outcomePartition == nil {
+		return Entry{}
+	}
 	isAbout := func(x *Entry) bool { return x.At == job.At }
-	return r.last(Partition(r.State, g, kind), job.key(), pushed-1, isAbout)
+	found := r.last(outcomePartition, wanted.key(format7Entry), pushed-1, isAbout)
+	if found.Kind == 0 && r.IsFromFormat6(pushed) && !wanted.isKeyedByID(format7Entry) {
+		return r.last(outcomePartition, wanted.key(format6Entry), pushed-1, isAbout)
+	}
+	return found
 }
 
-// endings are the kinds that say how a job has ended.
+// endings are the kinds that say how a single job has ended.
 var endings = [...]Kind{Completed, Filed, Dropped, Expired, Cancelled, Replayed}
 
-// Newest returns the last entry that ends a job with an id, whichever message that was, if it came after a time.
-func (r *Reader) Newest(g *state.Group, job Job, after int64) (newest Entry) {
-	if r.State.OutcomeQueueOf(g.Queue) == nil {
-		return newest
-	}
-	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
-		for _, kind := range endings {
-			isOwn := func(x *Entry) bool { return x.Group == owner.ID }
-			newest = later(newest, r.last(Partition(r.State, owner, kind), job.key(), after, isOwn))
-		}
-	}
-	return newest
-}
-
-// Ending returns the last entry about the end of a message for a group. pushed is as for Find.
+// Ending returns the last record of the end of a message that a group has passed. pushed is as for Find.
 func (r *Reader) Ending(g *state.Group, job Job, pushed int64) (last Entry) {
+	p := r.State.Partitions.Peek(job.At.Partition)
+	var cur *state.Cursor
+	if p != nil {
+		cur = p.Cursors.Find(g.ID)
+	}
+	if cur != nil && cur.Completed.Contains(job.At.Offset) {
+		last = rangeEntry(Completed, p.ID, cur.Completed.From, cur.Completed.End)
+		last.Time = r.Now
+		return last
+	}
 	if r.State.OutcomeQueueOf(g.Queue) == nil {
 		return last
+	}
+	highest := levels - 1
+	if p != nil {
+		highest = levelOf(max(p.End, 1))
 	}
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
 		for _, kind := range endings {
 			entry := r.Find(owner, kind, job, pushed)
 			switch {
 			case entry.Kind == 0 || entry.LeadsBack():
-			case entry.Kind != Unknown && entry.Group != owner.ID: // the group has been deleted since
+			case entry.Group != owner.ID: // the group has been deleted since
 				last = later(last, Entry{Kind: Reopened, Time: entry.Time})
 			default:
 				last = later(last, entry)
 			}
 		}
+		for _, content := range rangeContents {
+			last = later(last, r.rangeOf(owner, content, job.At, highest))
+		}
 	}
-	inRange := r.rangeOf(g, job.At)
-	if inRange.Kind == Unknown && last.Kind != 0 && last.Kind != Reopened {
-		return last // an import brings both
+	return last
+}
+
+var rangeContents = [...]string{usualRanges, unusualRanges}
+
+// rangeOf returns a group's newest range with a message, among those up to a level.
+func (r *Reader) rangeOf(g *state.Group, content string, at state.Address, highest int) (last Entry) {
+	outcomePartition, from := outcomePartitionOf(r.State, g, content), queend.Offset(0)
+	for level := 0; level <= highest && at != Nowhere && outcomePartition != nil; level++ {
+		for entry := range r.each(outcomePartition, blockKey(at.Partition, at.Offset, level), from) {
+			if entry.Group == g.ID && entry.covers(at.Offset) {
+				last, from = *entry, entry.Stored+1
+				break
+			}
+		}
 	}
-	return later(last, inRange)
+	return last
+}
+
+// later returns the entry that counts. An import brings a range of the kind Unknown beside the true ends.
+func later(a, b Entry) Entry {
+	isVoid := a.Kind == 0 || a.Kind == Reopened
+	if a.Kind == Unknown && b.Kind != 0 && b.Kind != Reopened || b.Time > a.Time && (b.Kind != Unknown || isVoid) {
+		return b
+	}
+	return a
 }
 
 // First returns the job that a message was before its first replay.
@@ -145,70 +205,43 @@ func (r *Reader) First(g *state.Group, job Job) Job {
 	return job
 }
 
-// LeadsBack reports whether the entry is the link of a replay's new message.
-func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
-
-func (r *Reader) rangeOf(g *state.Group, at state.Address) (last Entry) {
-	if at == Nowhere || !HasRanges(r.State, g) {
-		return last
+// Replays returns the messages that a job has had, beginning with the first, as far as their links are kept.
+func (r *Reader) Replays(g *state.Group, first Job) []Job {
+	var all []Job
+	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
+		for link := range r.each(Partition(r.State, owner, Replayed), idKey(first.Home, first.ID), 0) {
+			if link.At == first.At && link.Group == owner.ID && !slices.ContainsFunc(all, link.To.isAt) {
+				all = append(all, link.To)
+			}
+		}
 	}
-	outcomePartition := outcomePartitionOf(r.State, g, rangeContent)
-	covers := func(x *Entry) bool { return x.Group == g.ID && x.At.Offset <= at.Offset && at.Offset < x.End }
-	highest := levels - 1
-	if p := r.State.Partitions.Peek(at.Partition); p != nil {
-		highest = levelOf(max(p.End, 1))
-	}
-	for level := range highest + 1 {
-		last = later(last, r.last(outcomePartition, blockKey(at.Partition, at.Offset, level), 0, covers))
-	}
-	return last
+	all = append(all, first)
+	slices.Reverse(all)
+	return all
 }
 
-func later(a, b Entry) Entry {
-	if b.Time > a.Time {
-		return b
-	}
-	return a
+func (j *Job) isAt(other Job) bool { return j.At == other.At }
+
+// KeepsAllSince reports whether a group still has every entry for an end that was stored after a time.
+func (r *Reader) KeepsAllSince(g *state.Group, since int64) bool {
+	return r.keepsSince(g, since, endings[:])
 }
 
-// HasFullHistory reports whether a group would still have an entry for a message that was pushed at a time, if that had
-// ended in an unusual way.
-func (r *Reader) HasFullHistory(g *state.Group, pushed int64) bool {
-	if since := r.State.OutcomesSince; since == 0 || pushed < since {
-		return false
-	}
-	if r.State.OutcomeQueueOf(g.Queue) == nil {
-		return true
-	}
+func (r *Reader) keepsSince(g *state.Group, since int64, kinds []Kind) bool {
 	all := AllGroups(g.Queue)
-	positioned := r.lastMark(g, positionContent)
-	nearPosition := positioned != 0 && pushed <= positioned+positionPeriod
-	if nearPosition || pushed <= r.lastMark(g, gapContent) || r.lastMark(g, leapContent) >= max(g.Created, 1) {
-		return false
-	}
-	if pushed > max(r.Now-g.Queue.Options.ResultRetention(), r.lastMark(all, raiseOutcomePartition)) {
+	if since > max(r.Now-g.Queue.Options.ResultRetention(), r.lastMark(all, raiseContent)) {
 		return true
 	}
 	for _, owner := range [...]*state.Group{g, all} {
-		for _, kind := range endings[1:] { // a job whose result is gone has still completed
-			if pushed <= r.trimmedUntil(Partition(r.State, owner, kind)) {
+		for _, kind := range kinds {
+			if since <= r.trimmedUntil(Partition(r.State, owner, kind)) {
 				return false
 			}
 		}
 	}
-	return pushed > r.trimmedUntil(outcomePartitionOf(r.State, g, rangeContent))
-}
-
-// HadGap reports whether a group has had a MarkGap of any kind.
-func (r *Reader) HadGap(g *state.Group) bool {
-	return max(r.lastMark(g, gapContent), r.lastMark(g, positionContent)) != 0
-}
-
-func (r *Reader) lastMark(g *state.Group, content string) int64 {
-	if outcomePartition := outcomePartitionOf(r.State, g, content); outcomePartition != nil {
-		return outcomePartition.LastPush
-	}
-	return 0
+	return !slices.ContainsFunc(rangeContents[:], func(content string) bool {
+		return since <= r.trimmedUntil(outcomePartitionOf(r.State, g, content))
+	})
 }
 
 // trimmedUntil returns a time that no removed entry of an outcome partition exceeds.

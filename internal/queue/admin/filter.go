@@ -25,7 +25,7 @@ func (svc *Service) SetFilter(ctx context.Context, tenant queend.ID, queue, grou
 			refusal = engine.Refuse(engine.CodeNotFound, fmt.Sprintf("group %.200q has no filter on queue %q", g.Name, queue))
 		} else if g.Filter.Canonical() != filter.Canonical() {
 			rec.Add(&state.GroupFiltered{ID: g.ID, Filter: filter})
-			outcome.For(svc.engine, rec, g).MarkGap() // of which filter has passed a message
+			outcome.For(svc.engine, rec, g).MarkChange()
 		}
 	})
 	if err != nil {

@@ -122,7 +122,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 			if err != nil {
 				return
 			}
-			outcome.For(svc.engine, rec, g).MarkGap() // of where the group has started
+			outcome.For(svc.engine, rec, g).MarkChange()
 		}
 		for _, l := range svc.state.Labels {
 			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {

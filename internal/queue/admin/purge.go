@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -90,7 +91,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 			if len(p.Cold()) > 0 {
 				rec.Add(&state.ObjectsPurged{Partition: p.ID, Below: start})
 			}
-			engine.Discard(rec, p, start, true)
+			outcome.Remove(x.svc.engine, rec, p, start, outcome.ByPurge)
 		}
 	}
 	if !ready || x.refused != nil {

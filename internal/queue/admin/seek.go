@@ -197,7 +197,6 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	}
 	ready = true
 	noted := len(s.jobs)
-	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
 		if s.req.OnlyBack && !sum.GroupCreated {
@@ -211,14 +210,9 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		ready = s.count(lookup, p, off, sum) && known && ready
 		old := p.Cursors.Find(id)
 		next := old.SetTo(id, off)
-		if ready && (old == nil || *old != next) {
-			ev = state.CursorSet{Partition: p.ID, Cursor: next}
-			rec.Add(&ev)
-			s.noteMove(rec, lookup, g, p, off)
+		if ready && !s.req.DryRun && (old == nil || *old != next) {
+			s.move(rec, lookup, g, p, &next)
 		}
-	}
-	if max(g.Seed, g.Start) > rec.Timestamp+1 && !s.req.DryRun { // the group now gets messages from before its start
-		outcome.For(s.svc.engine, rec, g).MarkGap()
 	}
 	if !ready { // the step will be planned again
 		s.jobs = s.jobs[:noted]
@@ -226,19 +220,16 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	return ready
 }
 
-// noteMove adds the outcomes of the messages between a group's position and the target (J1). If that position is an
-// estimate, it adds those that lie before the group's start, which were skipped too.
-func (s *seeker) noteMove(
-	rec *state.Record, lookup *store.IDLookup, g *state.Group, p *state.Partition, target queend.Offset,
-) {
-	if s.req.DryRun {
-		return
-	}
+// move sets a cursor, which skips the pending messages before it (J1). If the group's position is an estimate, that
+// includes some from before its start, which were skipped too.
+func (s *seeker) move(rec *state.Record, lookup *store.IDLookup, g *state.Group, p *state.Partition, to *state.Cursor) {
 	if s.unreadable {
 		lookup = nil
 	}
 	pos, _ := delivery.PositionOf(lookup, g, p)
-	outcome.For(s.svc.engine, rec, g).AddMove(p, pos, target)
+	outcome.Finish(s.svc.engine, rec, &outcome.Step{
+		Group: g, Partition: p, Before: pos.CursorFor(g), Cursor: to, Kind: outcome.Skipped,
+	})
 }
 
 // seekGroup returns the group's number and, if the group is new or inactive, the event that

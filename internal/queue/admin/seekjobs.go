@@ -2,7 +2,6 @@ package admin
 
 import (
 	"queend"
-	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
@@ -55,19 +54,16 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 	if cur == nil || !p.Listed || s.svc.state.Groups[g.ID] != g {
 		return
 	}
-	rec, reach := s.svc.engine.Begin(), r.from
+	rec := s.svc.engine.Begin()
 	if from <= cur.Committed+1 {
 		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur.SetTo(g.ID, from)})
-		r.from, reach = r.end, p.End
+		r.from = r.end
 	} else if from < cur.Untouched() {
 		edit := state.EditJobs(p, g, cur)
 		for first, end := range p.RangesFor(g.Name, from, min(r.from, cur.Untouched())) {
 			edit.Put(state.JobSpan{First: first, Last: end - 1})
 		}
 		edit.AddTo(rec)
-	}
-	if !rec.Empty() {
-		outcome.For(s.svc.engine, rec, g).AddRange(outcome.Reopened, p.ID, from, reach)
 	}
 	s.lsn = s.svc.engine.Commit(rec)
 }

@@ -188,14 +188,11 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 		entry.Retries, entry.Attempts, entry.LastError = f.Retry, f.Attempts, cur.LastError(entry.At)
 		f.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
 	}
-	switch outcomes := outcome.For(x.svc.engine, rec, g); {
-	case x.svc.state.IsCancelled(p, g, entry.At): // it leaves no dead letter (J6)
-		outcomes.AddCancelled(p, pos, entry.At, entry.At+1)
-	case x.req.DeadLetter:
-		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
-	default:
-		outcomes.AddRange(outcome.Skipped, p.ID, entry.At, entry.At+1)
+	var own []outcome.Entry
+	if x.req.DeadLetter && !x.svc.state.IsCancelled(p, g, entry.At) { // that leaves no dead letter (J6)
+		own = make([]outcome.Entry, 1)
+		x.result.DeadLetter, own[0] = x.svc.deadLetters.File(rec, g.Name, p, entry)
 	}
-	state.PassOne(rec, p, g, cur, entry.At)
+	outcome.PassOne(outcome.For(x.svc.engine, rec, g), p, cur, entry.At, outcome.Skipped, own...)
 	x.svc.engine.Commit(rec)
 }

@@ -42,8 +42,6 @@ type ackPlan struct {
 	ready   bool // false if the plan needs a disk read
 	targets map[delivery.GroupPartition]*ackTarget
 	order   []*ackTarget
-
-	lateCancels int // in rec; see maxLateCancels
 }
 
 // ackTarget is a cursor and the changes planned for it.
@@ -55,6 +53,7 @@ type ackTarget struct {
 	jobs        jobChanges    // under parallel delivery, in place of changes to cursor
 	deadLetters []deadletter.Entry
 	outcomes    []outcome.Entry
+	attempts    []outcome.Entry
 	retried     *deadletter.Failure // the last message that failed and will be redelivered, or nil
 	exhausted   int64               // messages that have used up their retries
 	done        int64               // accepted items
@@ -132,7 +131,7 @@ func (b *ackBuffers) release() {
 // begin starts a new attempt. The caller holds the lock.
 func (a *ackPlan) begin() {
 	a.rec = a.svc.engine.Begin()
-	a.ready, a.questions, a.lateCancels = true, nil, 0
+	a.ready, a.questions = true, nil
 	a.targets, a.order = a.buffers.byCursor, nil
 	a.buffers.endings = a.buffers.endings[:0]
 	clear(a.targets)
@@ -155,20 +154,25 @@ func (a *ackPlan) finish() {
 }
 
 func (a *ackPlan) emit(target *ackTarget) {
-	if target.cursor != target.before {
-		a.rec.AddCursor(target.Partition.ID, target.cursor)
-		if a.svc.state.HasCancels(target.Partition) {
-			a.keepLateCancels(target)
-		}
+	if target.cursor == target.before && len(target.jobs.spans) == 0 {
+		return
 	}
-	if len(target.jobs.spans) > 0 {
-		target.emitJobs(a.rec)
+	step := outcome.Step{
+		Group: target.Group, Partition: target.Partition, Before: target.before, Kind: outcome.Completed,
+		Own: target.outcomes,
 	}
 	for i := range target.deadLetters {
-		a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
+		_, end := a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
+		step.Own = append(step.Own, end)
 	}
-	if len(target.outcomes) > 0 {
-		outcome.For(a.svc.engine, a.rec, target.Group).Add(target.outcomes...)
+	if target.cursor != target.before {
+		step.Cursor = target.cursor
+	} else {
+		step.Jobs = target.jobEdit()
+	}
+	outcome.Finish(a.svc.engine, a.rec, &step)
+	if len(target.attempts) > 0 {
+		outcome.For(a.svc.engine, a.rec, target.Group).Add(target.attempts...)
 	}
 }
 
@@ -354,6 +358,9 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		r, at := &out.results[i], s.items[i].at
 		if e.ownsLease && e.item.Signal == Completed && r.Success && !r.Noop {
 			target.byHolder = true
+		}
+		if e.item.Signal != Completed && r.Success && target.Partition.Queue.Options.Parallel {
+			a.noteAttempt(target, at, new(target.standing(at)), e.item.Signal, e.item.Error)
 		}
 		switch {
 		case r.Dropped:

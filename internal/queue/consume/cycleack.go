@@ -176,7 +176,7 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	job := target.standing(at)
 	if !cancelled {
 		target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}
-	} else if job.Leased(x.acks.rec.Timestamp) { // otherwise keepLateCancels adds it
+	} else if job.Leased(x.acks.rec.Timestamp) { // or it would count as completed
 		target.outcomes = append(target.outcomes, outcome.CancelledBy(&annotation, x.source, &job))
 	}
 	target.done, target.traffic = 1, traffic.Traffic{AckRequests: 1, AckFailed: 1}

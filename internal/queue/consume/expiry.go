@@ -34,24 +34,27 @@ func (oc *orderedClaim) splitUnwanted(c *candidate, now int64) (unwanted []segme
 	return unwanted
 }
 
-// expire counts the expired messages among unwanted ones. If the queue asks for it, they become dead letters, with the
-// counts of their earlier deliveries.
-func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segment.Message) {
+// expire returns the ends of the expired messages among unwanted ones. If the queue asks for it, they become dead
+// letters, with the counts of their earlier deliveries.
+func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segment.Message) []outcome.Entry {
 	var expired []segment.Message
 	for i := range unwanted {
 		oc.pop.picker.examine(&unwanted[i])
-		if !oc.claim.passIfCancelled(rec, c, unwanted[i].Offset) {
+		if !oc.svc.state.IsCancelled(c.partition, c.group, unwanted[i].Offset) {
 			expired = append(expired, unwanted[i])
 		}
 	}
 	delivery.Of(c.group).Expired += uint64(len(expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(expired))
-	if len(expired) == 0 || !c.partition.Queue.Options.FileExpired {
-		oc.keepExpired(rec, c, expired)
-		return
+	if len(expired) == 0 {
+		return nil
 	}
-	cur := c.pos.Cursor.Within(expired[0].Offset)
+	cur, ends := c.pos.Cursor.Within(expired[0].Offset), make([]outcome.Entry, len(expired))
 	for i, m := range expired {
+		if !c.partition.Queue.Options.FileExpired {
+			ends[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, new(c.pos.Standing(c.partition, m.Offset)))
+			continue
+		}
 		failure := deadletter.Failure{At: m.Offset, Text: deadletter.Expired, LastError: cur.LastError(m.Offset)}
 		if f := cur.InflightOrZero(); f.Attempts > 0 && m.Offset <= f.AttemptEnd {
 			failure.Attempts = f.Attempts
@@ -59,21 +62,10 @@ func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segme
 				failure.Retries = f.Retry
 			}
 		}
-		oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
+		_, ends[i] = oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
 	}
 	oc.claim.filed = true
-}
-
-// keepExpired adds the outcomes of expired messages that become no dead letters.
-func (oc *orderedClaim) keepExpired(rec *state.Record, c *candidate, expired []segment.Message) {
-	entries := make([]outcome.Entry, len(expired))
-	for i := range expired {
-		m := &expired[i]
-		job := c.pos.Standing(c.partition, m.Offset)
-		entries[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, &job)
-		oc.claim.filed = true
-	}
-	outcome.For(oc.svc.engine, rec, c.group).Add(entries...)
+	return ends
 }
 
 // awaitRoom slows a pop that files very many expired messages down to the speed of the log and the flush. It is

@@ -72,12 +72,12 @@ func (x *jobChanges) set(off queend.Offset, job state.JobState) {
 	x.spans = append(x.spans, state.JobSpan{First: off, Last: off, JobState: job})
 }
 
-func (target *ackTarget) emitJobs(rec *state.Record) {
+func (target *ackTarget) jobEdit() *state.JobEdit {
 	edit := state.EditJobs(target.Partition, target.Group, target.cursor)
 	for _, span := range target.jobs.spans {
 		edit.Put(span)
 	}
-	edit.AddTo(rec)
+	return edit
 }
 
 // jobAck settles items that name jobs of one cursor. Each job has its own lease and its own result (P2).
@@ -251,6 +251,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 	job := target.job(v.at)
 	result := AckResult{Success: true, LeaseReleased: job.Unacked}
 	exhausted := x.exhausts(v)
+	x.noteAttempt(target, v.at, &job, v.signal, v.text)
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}

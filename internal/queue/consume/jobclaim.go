@@ -65,7 +65,7 @@ func (pc *parallelClaim) carryOut(rec *state.Record, c *candidate, v *popVerdict
 // for all.
 func (pc *parallelClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	x, o := c.jobs, &c.partition.Queue.Options
-	x.edit = c.pos.EditJobs(c.group, c.partition)
+	x.edit, x.ends = c.pos.EditJobs(c.group, c.partition), nil
 	if !v.passesJobs {
 		return
 	}
@@ -84,9 +84,9 @@ func (pc *parallelClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))
 	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(x.givenUp))
+	pc.claim.noteLost(rec, c, slices.Concat(x.cancelled, x.expired, x.givenUp))
 	for i := range x.cancelled {
 		pc.finishJob(c, &x.cancelled[i])
-		pc.claim.passIfCancelled(rec, c, x.cancelled[i].Offset)
 	}
 	for i := range x.expired {
 		m := &x.expired[i]
@@ -98,8 +98,28 @@ func (pc *parallelClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	}
 	pc.claim.cursorMoved = true
 	if v.action != actionDeliver {
-		x.edit.AddTo(rec)
+		pc.finish(rec, c)
 	}
+}
+
+// finish adds the edit of a candidate to the record.
+func (pc *parallelClaim) finish(rec *state.Record, c *candidate) {
+	x := c.jobs
+	if x.count() == 0 && !pc.req.AutoAck {
+		x.edit.AddTo(rec)
+		return
+	}
+	slices.SortFunc(x.ranges, func(a, b state.DoneRange) int { return cmp.Compare(a.First, b.First) })
+	pc.claim.finish(rec, c, &outcome.Step{Jobs: x.edit, Own: x.ends, Unmatched: x.ranges})
+}
+
+// finish completes the step of a claim. What that passes is skipped, or completed by autoAck.
+func (cl *popClaim) finish(rec *state.Record, c *candidate, s *outcome.Step) {
+	s.Group, s.Partition, s.Before, s.Kind = c.group, c.partition, c.pos.CursorFor(c.group), outcome.Skipped
+	if cl.req.AutoAck {
+		s.Kind, s.AutoAck, s.Worker = outcome.Completed, true, cl.req.Caller.Worker
+	}
+	outcome.Finish(cl.svc.engine, rec, s)
 }
 
 func (pc *parallelClaim) finishJob(c *candidate, m *segment.Message) {
@@ -118,14 +138,15 @@ func (pc *parallelClaim) giveUpJob(
 		if why != deadletter.Expired {
 			entry.Kind, entry.Error = outcome.Dropped, why
 		}
-		outcome.For(pc.svc.engine, rec, c.group).Add(entry)
+		c.jobs.ends = append(c.jobs.ends, entry)
 		return
 	}
 	failure := deadletter.Failure{
 		At: m.Offset, Text: why, LastError: job.Error.String(),
 		Retries: int64(job.Failures), Attempts: int64(attempts), Worker: job.Worker.String(),
 	}
-	pc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
+	_, end := pc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
+	c.jobs.ends = append(c.jobs.ends, end)
 }
 
 // lease plans the claim of a candidate's jobs, and adds them to the result.
@@ -134,6 +155,7 @@ func (pc *parallelClaim) lease(rec *state.Record, c *candidate, lease queend.ID)
 	delivery.NoteTurn(part, c.group, c.job(c.msgs[0].Offset).Deliveries > 0)
 	delivery.Of(c.group).JobBatch = pc.pop.mostFrom(part, c.group, pc.pop.limits.batch)
 	sortByOffset(c.msgs)
+	pc.claim.noteLost(rec, c, c.msgs)
 	undo := claimed{partition: part, group: c.group, messages: len(c.msgs), jobs: make([]claimedJob, len(c.msgs))}
 	from := slices.Repeat([]DeliveredFrom{deliveredFrom(part)}, len(c.msgs))
 	size := countedSize(part, c.msgs) // one size keeps the batch in one span, and will do for a later limit
@@ -162,7 +184,7 @@ func (pc *parallelClaim) lease(rec *state.Record, c *candidate, lease queend.ID)
 		}
 	}
 	edit.NoteDelivery(rec.Timestamp)
-	edit.AddTo(rec)
+	pc.finish(rec, c)
 	return undo
 }
 

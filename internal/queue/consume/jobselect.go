@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -25,6 +26,7 @@ type jobCandidate struct {
 	reads   [jobSources]sourceRead
 	charged int64 // the memory of what those have read
 	edit    *state.JobEdit
+	ends    []outcome.Entry // of the expired jobs and those that are given up
 
 	jobsToPass
 }

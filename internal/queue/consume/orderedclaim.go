@@ -43,19 +43,24 @@ func (oc *orderedClaim) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	if v.passTo == 0 {
 		return
 	}
-	oc.expire(rec, c, v.unwanted)
+	expired := oc.expire(rec, c, v.unwanted)
 	if c.read.filtering != nil && c.from < v.passTo {
 		c.countUnmatched(v.passTo, len(v.unwanted))
 		if c.read.nextMatch(c.from) > c.from {
 			oc.pop.wait.notePassing()
 		}
 	}
-	oc.movePast(rec, c, v.passTo-1)
+	oc.movePast(rec, c, v.passTo-1, outcome.Skipped, expired...)
 }
 
-func (oc *orderedClaim) movePast(rec *state.Record, c *candidate, last queend.Offset) {
+// movePast ends the messages up to last as kind says, unless they are cancelled or have an end of their own.
+func (oc *orderedClaim) movePast(
+	rec *state.Record, c *candidate, last queend.Offset, kind outcome.Kind, own ...outcome.Entry,
+) {
 	cur := new(c.copyCursor()).Passed(last)
-	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
+	outcome.Finish(oc.svc.engine, rec, &outcome.Step{
+		Group: c.group, Partition: c.partition, Before: c.pos.CursorFor(c.group), Cursor: cur, Kind: kind, Own: own,
+	})
 	c.from = cur.Committed + 1
 	c.pos = delivery.Position{Cursor: cur, Committed: cur.Committed, Next: c.from}
 	oc.claim.cursorMoved = true
@@ -64,9 +69,18 @@ func (oc *orderedClaim) movePast(rec *state.Record, c *candidate, last queend.Of
 
 // lease plans the claim of an ordered candidate, and adds its messages to the result.
 func (oc *orderedClaim) lease(rec *state.Record, c *candidate, lease queend.ID) claimed {
-	cur := oc.claimedCursor(rec.Timestamp, c, lease)
+	oc.claim.noteLost(rec, c, c.msgs)
+	var unmatched *state.Marks
+	if c.read.filtering != nil {
+		unmatched = c.markUnmatched()
+	}
+	cur := oc.claimedCursor(rec.Timestamp, c, lease, unmatched)
 	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
-	rec.AddCursor(c.partition.ID, &cur)
+	if oc.req.AutoAck || unmatched != nil {
+		oc.claim.finish(rec, c, &outcome.Step{Cursor: new(cur), Unmatched: unmatched.DoneFrom(0)})
+	} else {
+		rec.AddCursor(c.partition.ID, &cur)
+	}
 	from := new(deliveredFrom(c.partition))
 	from.Attempt, from.marks = 1, cur.Marks()
 	if !oc.req.AutoAck {
@@ -96,13 +110,13 @@ func (c *candidate) copyCursor() state.Cursor {
 }
 
 // claimedCursor returns the cursor after the claim (R2, R7, R10).
-func (oc *orderedClaim) claimedCursor(now int64, c *candidate, lease queend.ID) state.Cursor {
+func (oc *orderedClaim) claimedCursor(now int64, c *candidate, lease queend.ID, unmatched *state.Marks) state.Cursor {
 	cur := c.copyCursor()
 	cur.LastDelivery = now
 	last := c.msgs[len(c.msgs)-1].Offset
 	if c.read.filtering != nil {
 		cur = *cur.Clone()
-		cur.Inflight.Marks = c.markUnmatched()
+		cur.Inflight.Marks = unmatched
 	}
 	if oc.req.AutoAck {
 		if cur.Inflight != nil {
@@ -165,18 +179,20 @@ func (oc *orderedClaim) countAttempt(inflight *state.Inflight, c *candidate, las
 // The message is filed, or dropped if the queue keeps no dead letters.
 func (oc *orderedClaim) deadLetterHead(rec *state.Record, c *candidate) {
 	cur := c.pos.Cursor
+	var own []outcome.Entry
 	switch {
-	case oc.claim.passIfCancelled(rec, c, c.from):
+	case oc.svc.state.IsCancelled(c.partition, c.group, c.from):
 	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
-		outcome.For(oc.svc.engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
 	default:
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		failure := deadletter.Failure{
 			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from),
 			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts, Worker: cur.Inflight.Worker,
 		}
-		oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: c.msgs[0], Failure: failure})
+		letter := deadletter.Entry{Message: c.msgs[0], Failure: failure}
+		_, end := oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &letter)
+		own = append(own, end)
 	}
-	oc.movePast(rec, c, c.from)
+	oc.movePast(rec, c, c.from, outcome.Dropped, own...)
 }

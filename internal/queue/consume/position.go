@@ -52,6 +52,9 @@ func (x *transaction) planPositions() error {
 		return &engine.Rollback{Reason: reasonBadRequest, Text: fmt.Sprintf("positions has more than %d elements", MaxPositions)}
 	}
 	plan := x.svc.newPositionPlan(x.tenant, x.rec)
+	for _, acked := range x.order {
+		plan.cursors[cursorKey{acked.Partition.ID, acked.Group.ID}] = acked.cursor
+	}
 	for i := range positions {
 		if rollback := plan.add(&positions[i]); rollback != nil {
 			rollback.Text = fmt.Sprintf("QTXN positions[%d]: %s; transaction rolled back", i, rollback.Text)

@@ -8,7 +8,6 @@ import (
 	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/job/outcome"
-	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
 
@@ -24,12 +23,11 @@ type positionPlan struct {
 	queues     map[string]queend.QueueID
 	partitions map[nameInQueue]queend.PartitionID
 	groups     map[nameInQueue]queend.GroupID
-	ends       map[queend.PartitionID]queend.Offset // see pushedEnd
 
 	activated map[queend.GroupID]bool
-	metadata  map[cursorKey]string // the metadata that the record has set so far
-	forgotten map[cursorKey]bool   // the cursors that it has removed
-	refused   error                // by the memory gate
+	metadata  map[cursorKey]string        // the metadata that the record has set so far
+	cursors   map[cursorKey]*state.Cursor // and the cursors, or nil for those that it has removed
+	refused   error                       // by the memory gate
 }
 
 // nameInQueue identifies a partition or a group.
@@ -42,7 +40,7 @@ func (svc *Service) newPositionPlan(tenant queend.ID, rec *state.Record) *positi
 	return &positionPlan{
 		svc: svc, tenant: tenant, rec: rec,
 		queues: map[string]queend.QueueID{}, partitions: map[nameInQueue]queend.PartitionID{}, groups: map[nameInQueue]queend.GroupID{},
-		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{}, forgotten: map[cursorKey]bool{},
+		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{}, cursors: map[cursorKey]*state.Cursor{},
 	}
 }
 
@@ -61,7 +59,6 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 	}
 	at := cursorKey{x.partition(partition), x.group(group)}
 	if pos.Forget {
-		x.noteMove(at, group, 0)
 		x.forget(at)
 		return nil
 	}
@@ -85,53 +82,12 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		x.rec.AddPartition(ev, x.svc.engine.FirstOffset(x.svc.state.Queues[queue]))
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
-	x.noteMove(at, group, pos.Offset)
 	stored, refusal := x.storedMetadata(pos)
 	if refusal != "" {
 		return &engine.Rollback{Reason: reasonBadRequest, Text: refusal}
 	}
-	x.set(at, pos.Offset, stored)
+	x.set(at, group, pos.Offset, stored)
 	return nil
-}
-
-// noteMove adds the outcomes of a position. A client may have consumed the messages that it passes, or not (J2).
-func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Offset) {
-	if at.partition == 0 || at.group == 0 {
-		return
-	}
-	q := cmp.Or(x.svc.state.Queues[group.queue], &state.Queue{ID: group.queue})
-	planned := &state.Group{ID: at.group, Name: group.name, Queue: q, Created: x.rec.Timestamp}
-	outcomes := outcome.For(x.svc.engine, x.rec, cmp.Or(x.svc.state.Groups[at.group], planned))
-	outcomes.MarkPositionGap()
-	p := cmp.Or(x.svc.state.Partitions.Get(at.partition), &state.Partition{})
-	if cur := p.Cursors.Find(at.group); cur != nil {
-		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
-		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
-	}
-	if g := x.svc.state.Groups[at.group]; g != nil && x.svc.state.HasCancels(p) {
-		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
-		from := queend.Offset(0)
-		if before.Cursor.Leased(x.rec.Timestamp) { // its holder may complete them, even in this transaction
-			from = before.Cursor.Inflight.BatchEnd + 1
-		}
-		outcomes.AddCancelled(p, before, from, next)
-	}
-	if next > p.End && next > x.pushedEnd(at.partition) {
-		outcomes.MarkEndlessGap()
-	}
-}
-
-// pushedEnd returns the offset after the messages that the record pushes to a partition, or 0.
-func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
-	if x.ends == nil {
-		x.ends = map[queend.PartitionID]queend.Offset{}
-		x.eachEvent(func(ev state.Event) {
-			if pushed, is := ev.(*state.Pushed); is {
-				x.ends[pushed.Partition] = pushed.First + queend.Offset(pushed.Count)
-			}
-		})
-	}
-	return x.ends[p]
 }
 
 // storedMetadata returns the metadata of a position as its queue stores it, or why it cannot be stored.
@@ -146,22 +102,16 @@ func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
 }
 
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
-func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
+func (x *positionPlan) set(at cursorKey, group nameInQueue, offset queend.Offset, text string) {
 	if g := x.svc.state.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
 		x.refused = cmp.Or(x.refused, x.svc.engine.Memory.AddGroupSet(x.rec, g.Activation()))
 		x.activated[g.ID] = true
 	}
-	var old *state.Cursor
 	metadata, planned := x.metadata[at]
-	if p := x.svc.state.Partitions.Get(at.partition); p != nil {
-		if !x.forgotten[at] {
-			old = p.Cursors.Find(at.group)
-		}
-		if !planned {
-			metadata = p.Metadata(at.group)
-		}
+	if p := x.svc.state.Partitions.Get(at.partition); p != nil && !planned {
+		metadata = p.Metadata(at.group)
 	}
-	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, offset)})
+	x.move(at, group, offset)
 	if len(text) > len(metadata) {
 		x.refused = cmp.Or(x.refused, x.svc.engine.Memory.CheckRoomFor("the metadata of positions", x.rec))
 	}
@@ -171,11 +121,32 @@ func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
 	}
 }
 
+// move sets a cursor, which skips the pending messages before it, and those that are yet to be pushed there (J1).
+func (x *positionPlan) move(at cursorKey, group nameInQueue, next queend.Offset) {
+	q := cmp.Or(x.svc.state.Queues[group.queue], &state.Queue{ID: group.queue})
+	g := cmp.Or(x.svc.state.Groups[at.group], &state.Group{ID: at.group, Name: group.name, Queue: q})
+	p := cmp.Or(x.svc.state.Partitions.Get(at.partition), &state.Partition{ID: at.partition, Queue: q})
+	before, planned := x.cursors[at]
+	if !planned {
+		before = p.Cursors.Find(g.ID)
+	}
+	if before == nil { // the group may begin later, but has skipped those messages too
+		before = &state.Cursor{Group: g.ID, Committed: queend.NoOffset}
+	}
+	x.cursors[at] = new(before.SetTo(g.ID, next))
+	outcome.Finish(x.svc.engine, x.rec, &outcome.Step{
+		Group: g, Partition: p, Before: before, Cursor: x.cursors[at], Kind: outcome.Skipped,
+	})
+	if next > p.End {
+		outcome.For(x.svc.engine, x.rec, g).MarkLeap()
+	}
+}
+
 // forget does not check that there is a cursor, because an ack or a push in the record may create one.
 func (x *positionPlan) forget(at cursorKey) {
 	if at.partition != 0 && at.group != 0 {
 		x.rec.Add(&state.CursorGone{Partition: at.partition, Group: at.group})
-		x.metadata[at], x.forgotten[at] = "", true
+		x.metadata[at], x.cursors[at] = "", nil
 	}
 }
 

@@ -96,19 +96,17 @@ func (cl *popClaim) redrive(c *candidate) {
 	for i := range msgs {
 		m, rec, cur := &msgs[i], svc.engine.Begin(), c.partition.Cursors.Find(c.group.ID)
 		receives := receivesOf(cur, m.Offset)
+		end := outcome.Entry{
+			Kind: outcome.Dropped, Job: outcome.JobAt(c.partition, m.Offset, m.TxnID), Attempts: receives,
+			Error: fmt.Sprintf("moved to the dead-letter queue %q", cl.req.Receive.RedriveTo),
+		}
 		if err := cl.pushRedriven(rec, c.partition, m, receives); err != nil {
 			text := "the dead-letter queue did not take the message: " + err.Error()
-			svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
+			_, end = svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
 				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
 			})
-		} else {
-			text := fmt.Sprintf("moved to the dead-letter queue %q", cl.req.Receive.RedriveTo)
-			outcome.For(svc.engine, rec, c.group).Add(outcome.Entry{
-				Kind: outcome.Dropped, Job: outcome.JobAt(c.partition, m.Offset, m.TxnID),
-				Attempts: receives, Error: text,
-			})
 		}
-		state.PassOne(rec, c.partition, c.group, cur, m.Offset)
+		outcome.PassOne(outcome.For(svc.engine, rec, c.group), c.partition, cur, m.Offset, outcome.Dropped, end)
 		cl.pop.lsn = svc.engine.Commit(rec)
 		cl.pop.picker.examine(m)
 	}

@@ -153,9 +153,11 @@ func (target *ackTarget) ended(kind outcome.Kind, at queend.Offset, txn []byte) 
 
 // outcomeBytes estimates the size of a target's outcomes in a record, erring high.
 func (target *ackTarget) outcomeBytes() (n int) {
-	for i := range target.outcomes {
-		x := &target.outcomes[i]
-		n += len(x.Value) + len(x.ID) + len(x.Home) + len(x.Error) + len(x.Worker) + produce.MessageOverhead
+	for _, entries := range [...][]outcome.Entry{target.outcomes, target.attempts} {
+		for i := range entries {
+			x := &entries[i]
+			n += len(x.Value) + 2*(len(x.ID)+len(x.Home)) + len(x.Error) + len(x.Worker) + 2*produce.MessageOverhead
+		}
 	}
 	return n
 }

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"queend"
+	"queend/internal/job/outcome"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -34,21 +35,20 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 }
 
 // File adds the events that make a message a dead letter of a group, which need not be registered (R30),
-// and returns its id. The caller moves the group's cursor in the same record.
-func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f *Entry) queend.ID {
+// and returns its id. The caller moves the group's cursor in the same record, with the outcome that it returns.
+func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f *Entry) (queend.ID, outcome.Entry) {
 	m := f.Message
 	m.ID, m.TTLSeconds = svc.engine.MintID(rec.Timestamp), 0 // neither it nor its replay expires (FL45)
 	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{
 		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Payload: f.Message.Payload,
 		Text: f.Text, LastError: svc.engine.Keys.DecryptText(f.LastError),
 	})
-	svc.noteFiled(rec, group, p, f)
 	rec.Totals.DeadLetters++
 	byConsumer := f.Text != Expired && f.Message.Offset != queend.NoOffset // that of a timer has no offset
 	if byConsumer {
 		svc.engine.Memory.NoteDeadGrowth(p.Queue.ID, 0)
 	}
-	return m.ID
+	return m.ID, outcomeOf(rec, p, f)
 }
 
 // Add adds the events of a dead letter of p. It replaces m's payload with the encoded body.

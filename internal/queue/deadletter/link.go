@@ -19,19 +19,22 @@ func ownerOf(q *state.Queue, group string) *state.Group {
 	return q.Groups[group]
 }
 
-// noteFiled adds the outcome of a new dead letter, which outlives its removal. It has no error, which an operator who
+// outcomeOf returns the outcome of a new dead letter, which outlives its removal. It has no error, which an operator who
 // deletes the dead letter may want to be rid of.
-func (svc *Service) noteFiled(rec *state.Record, group string, p *state.Partition, f *Entry) {
+func outcomeOf(rec *state.Record, p *state.Partition, f *Entry) outcome.Entry {
 	m, kind := &f.Message, outcome.Filed
 	if f.Text == Expired && state.Expiry(m) <= rec.Timestamp {
 		kind = outcome.Expired
 	}
-	if g := ownerOf(p.Queue, group); g != nil {
-		outcome.For(svc.engine, rec, g).Add(outcome.Entry{
-			Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID),
-			Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
-		})
+	return outcome.Entry{
+		Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 	}
+}
+
+// FileTimer is File for the message of a timer, which no group has had.
+func (svc *Service) FileTimer(rec *state.Record, p *state.Partition, f *Entry) {
+	_, end := svc.File(rec, TimerGroup, p, f)
+	outcome.For(svc.engine, rec, ownerOf(p.Queue, TimerGroup)).Add(end)
 }
 
 // findFirst returns the job of the chosen dead letter, and the job that it was before its first replay.
@@ -46,6 +49,20 @@ func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, ready bool) 
 	return own, entries.First(g, own), entries.Ready
 }
 
+// isTaken reports whether another job of a job queue has the id of a first one, and is unfinished (J11).
+func (r *replay) isTaken(q *state.Queue, first outcome.Job) (taken, ready bool) {
+	if !q.Options.HasUniqueJobs() {
+		return false, true
+	}
+	jobs := outcome.ReaderOf(r.svc.state, r.lookup, r.svc.engine.Now())
+	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0
+	for _, p := range r.svc.producer.Homes(q, first.Home, first.ID) {
+		other := jobs.FindUnfinished(p, first.ID, p.End)
+		taken = taken || other.Stage != outcome.Over && other.At != first.At
+	}
+	return taken, jobs.Ready
+}
+
 // addLinks adds the links to the message that a record pushes.
 func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outcome.Job) {
 	from := []outcome.Job{own, to}
@@ -56,5 +73,7 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 	for i, job := range from {
 		links[i] = outcome.Entry{Kind: outcome.Replayed, Job: job, First: first, To: to}
 	}
-	outcome.For(r.svc.engine, rec, g).Add(links...)
+	w := outcome.For(r.svc.engine, rec, g)
+	w.Add(links...)
+	w.Rename(first)
 }

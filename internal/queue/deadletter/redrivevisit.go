@@ -51,9 +51,10 @@ type place struct {
 	sweep     *sweep // nil unless the group gets its messages as jobs
 }
 
-// pass adds the event that takes the group past its next message, or past any job.
-func (p place) pass(rec *state.Record, m *segment.Message) {
-	state.PassOne(rec, p.partition, p.group, p.CursorFor(p.group), m.Offset)
+// pass takes the group past its next message, or past any job. That is skipped, unless it has an end of its own.
+func (r *run) pass(rec *state.Record, p place, m *segment.Message, own ...outcome.Entry) {
+	w := outcome.For(r.svc.engine, rec, p.group)
+	outcome.PassOne(w, p.partition, p.CursorFor(p.group), m.Offset, outcome.Skipped, own...)
 }
 
 // at calls use under the lock, unless no message may move now or the partition is gone.
@@ -127,10 +128,9 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
-	if annotation, cancelled := svc.state.CancelOf(from.partition, from.group, m.Offset); cancelled {
-		rec, job := svc.engine.Begin(), from.Standing(from.partition, m.Offset)
-		outcome.For(svc.engine, rec, from.group).Add(outcome.CancelledBy(&annotation, from.partition, &job))
-		from.pass(rec, m)
+	if svc.state.IsCancelled(from.partition, from.group, m.Offset) {
+		rec := svc.engine.Begin()
+		r.pass(rec, from, m)
 		svc.engine.Commit(rec)
 		return "", false
 	}
@@ -155,8 +155,7 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	} else if err != nil {
 		return err.Error(), false
 	}
-	from.pass(rec, m)
-	outcome.For(svc.engine, rec, from.group).AddRange(outcome.Skipped, from.partition.ID, m.Offset, m.Offset+1)
+	r.pass(rec, from, m)
 	r.Moved++
 	rec.Add(svc.state.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
 	svc.engine.Commit(rec)
@@ -166,14 +165,12 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 // expire passes a message whose lifetime is over, as a claim would. A move would bring it back to life.
 func (r *run) expire(from place, m *segment.Message) {
 	rec := r.svc.engine.Begin()
+	end := outcome.Entry{Kind: outcome.Expired, Job: outcome.JobAt(from.partition, m.Offset, m.TxnID)}
 	if from.partition.Queue.Options.FileExpired {
 		letter := Entry{Message: *m, Failure: Failure{At: m.Offset, Text: Expired}}
-		r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
-	} else {
-		job := outcome.JobAt(from.partition, m.Offset, m.TxnID)
-		outcome.For(r.svc.engine, rec, from.group).Add(outcome.Entry{Kind: outcome.Expired, Job: job})
+		_, end = r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
 	}
-	from.pass(rec, m)
+	r.pass(rec, from, m, end)
 	delivery.Of(from.group).Expired++
 	r.svc.engine.Commit(rec)
 }

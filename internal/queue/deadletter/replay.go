@@ -29,7 +29,7 @@ type ReplayTarget struct {
 
 // Replayed is the result of replaying a dead letter.
 type Replayed struct {
-	Duplicate   bool // the id is in the destination's dedup window; nothing changed
+	Duplicate   bool // the id is in the destination's dedup window, or another job has it; nothing changed
 	Push        produce.PushResult
 	Partition   string // destination
 	Group       string
@@ -292,8 +292,17 @@ func (r *replay) move() (replayStep, []byte, error) {
 	if isFollowed {
 		var ready bool
 		own, first, ready = r.findFirst(g)
+		if ready {
+			r.out.Duplicate, ready = r.isTaken(g.Queue, first)
+		}
 		if !ready {
 			return replayRead, nil, nil
+		}
+		if r.out.Duplicate {
+			r.out.Push = produce.PushResult{
+				Status: produce.PushDuplicate, TxnID: first.ID, Queue: r.item.Queue, Offset: queend.NoOffset,
+			}
+			return replayDone, nil, nil
 		}
 	}
 	rec := r.svc.engine.Begin()

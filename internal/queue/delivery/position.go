@@ -132,17 +132,6 @@ func (pos Position) CursorFor(g *state.Group) *state.Cursor {
 	return &state.Cursor{Group: g.ID, Committed: pos.Committed}
 }
 
-// PassUntouched adds the event that takes the group past the messages from NextUntouched up to end.
-func (pos Position) PassUntouched(rec *state.Record, g *state.Group, p *state.Partition, end queend.Offset) {
-	if pos.Cursor.Jobs() == nil {
-		rec.AddCursor(p.ID, pos.CursorFor(g).Passed(end-1))
-		return
-	}
-	edit := pos.EditJobs(g, p)
-	edit.Finish(pos.NextUntouched(g, p), end)
-	edit.AddTo(rec)
-}
-
 // EditJobs begins a change of a cursor that delivers jobs.
 func (pos Position) EditJobs(g *state.Group, p *state.Partition) *state.JobEdit {
 	return state.EditJobs(p, g, pos.CursorFor(g))

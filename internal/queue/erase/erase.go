@@ -148,7 +148,7 @@ func (svc *Service) resolve(r Request) (x erasure, err error) {
 			if x.kind == byName && q.Options.NamesPool(x.text) {
 				x.kind = byPool
 			}
-		} else if !svc.parts.Timers.HasAny(x.QueueKey) {
+		} else if !svc.state.HasTimers(x.QueueKey) {
 			err = engine.NoSuchQueue(r.Queue)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -118,7 +119,7 @@ func (r removal) clearCursors(q *state.Queue) {
 					inFlight = append(inFlight, p)
 				}
 			}
-			for _, clear := range []func(*state.Record, *state.Partition){endLeases, dropErrors} {
+			for _, clear := range []func(*state.Record, *state.Partition){r.endLeases, dropErrors} {
 				rec := svc.engine.Begin()
 				for _, p := range inFlight {
 					clear(rec, p)
@@ -138,7 +139,9 @@ func hasInflight(p *state.Partition) bool {
 	return false
 }
 
-func endLeases(rec *state.Record, p *state.Partition) { engine.Discard(rec, p, p.Start, true) }
+func (r removal) endLeases(rec *state.Record, p *state.Partition) {
+	outcome.Remove(r.svc.engine, rec, p, p.Start, outcome.ByPurge)
+}
 
 func dropErrors(rec *state.Record, p *state.Partition) {
 	for cur := range p.Cursors.All() {

@@ -94,46 +94,51 @@ func (svc *Service) CheckScheduling() error {
 }
 
 // checkDelayed refuses an item that cannot become a timer. The caller holds the lock.
-func (svc *Service) checkDelayed(it *PushItem, now int64) error {
+func (svc *Service) checkDelayed(tenant queend.ID, it *PushItem, now int64) error {
 	if it.Queue == "" || strings.Contains(it.Queue, "\x00") {
 		return engine.Refuse(engine.CodeBadRequest, "a delayed item needs the name of a queue, without NUL")
 	}
-	if err := svc.CheckHorizon(svc.Remaining(*it.Delay, now)); err != nil {
+	if err := svc.CheckHorizon(svc.Remaining(it.delay(), now)); err != nil {
 		return err
 	}
-	if err := svc.checkPayload("a message with a delay", len(it.Payload), it.Headers); err != nil {
+	if err := svc.checkPayload("a message with a delay or with replace", len(it.Payload), it.Headers); err != nil {
 		return err
 	}
-	return svc.CheckScheduling()
+	return cmp.Or(svc.checkReplace(tenant, it), svc.CheckScheduling())
 }
 
 // addDelayed plans an item that becomes a timer.
 func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *pushOutcome) {
 	if p.refused == nil {
-		p.refused = p.svc.checkDelayed(item.PushItem, p.rec.Timestamp)
+		p.refused = p.svc.checkDelayed(p.tenant, item.PushItem, p.rec.Timestamp)
 	}
-	timer := p.svc.TimerFor(*item.Delay, p.rec.Timestamp)
+	timer := p.svc.TimerFor(item.delay(), p.rec.Timestamp)
 	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.state.Clock.DeliverAt(&timer)
 	out.Partition = "" // it is chosen when the timer fires (P1)
 	tg.delayed = append(tg.delayed, *item)
 	tg.bytes += size + timerBytes(tg)
+	p.noteJob(tg, plannedJob{tg, len(tg.delayed) - 1, true})
 }
 
 // timerBytes bounds what a timer of a target adds to a record, besides its message.
 func timerBytes(tg *target) int {
 	const keyBytes = 36
-	return TimerOverhead + len(tg.queue.name) + keyBytes + max(len(tg.name), len(state.DefaultPartition))
+	return engine.TimerOverhead + len(tg.queue.name) + keyBytes + max(len(tg.name), len(state.DefaultPartition))
 }
 
 // emitDelayed adds the events for the timers of a target.
 func (p *PushPlan) emitDelayed(tg *target) {
 	for i := range tg.delayed {
 		it := &tg.delayed[i]
-		timer := p.svc.TimerFor(*it.Delay, p.rec.Timestamp)
+		if it.replaced {
+			continue
+		}
+		timer := p.svc.TimerFor(it.delay(), p.rec.Timestamp)
 		timer.Key = state.Key{Tenant: p.tenant, Space: tg.queue.name, Name: it.id.String()}
-		body := TimerBody{Partition: cmp.Or(it.Partition, state.DefaultPartition)} // not that of tg, which may be a choice
+		// The partition is not that of tg, which may be a choice.
+		body := state.TimerBody{Partition: cmp.Or(it.Partition, state.DefaultPartition), Follows: it.Replace}
 		p.describe(it, &body.Message)
-		p.svc.AddTimer(p.rec, timer, &body)
+		engine.AddTimer(p.svc.engine, p.rec, timer, &body)
 	}
 }
 

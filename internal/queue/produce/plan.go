@@ -32,7 +32,9 @@ type PushPlan struct {
 	last        *target   // the target of the previous item, because most requests name one partition
 	Size        int       // the expected number of items
 	Envelopes   Envelopes // see EncryptAhead
-	texts       []byte    // buffer for transaction ids made from message ids
+	// Ends, if set, reports whether the record ends a message for all groups, whose id is then free (J11).
+	Ends  func(state.Address) bool
+	texts []byte // buffer for transaction ids made from message ids
 }
 
 // plannedQueue is a destination queue. Either it exists (live), or the push creates it.
@@ -45,6 +47,7 @@ type plannedQueue struct {
 	frozen   bool // its items must wait
 	opts     *state.Options
 	pools    map[string]*plannedPool
+	jobs     queueJobs // see PushPlan.jobsOf
 
 	first      queend.Offset // see PushPlan.firstOffset
 	knowsFirst bool
@@ -112,17 +115,11 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 	if !tg.noteChoice(it, &out) {
 		return out, true
 	}
-	if len(it.TxnID) > 0 && !it.unchecked {
-		if i, known := tg.repeated(&item); known {
-			out.repeat(tg, i)
-			return out, true
-		}
-		var dup bool
-		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
-			return out, ready
-		}
-		dup, ready = p.inPool(tg, &item, &out)
-		if !ready || dup {
+	if it.Replace && p.refused == nil {
+		p.refused = p.svc.checkDelayed(p.tenant, it, p.rec.Timestamp)
+	}
+	if len(it.TxnID) > 0 {
+		if stop, ready := p.checkID(tg, &item, &out); stop || !ready {
 			return out, ready
 		}
 	}
@@ -140,12 +137,15 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		out.Status, out.Error, out.Partition = PushFailed, ReasonTooLarge, ""
 		return out, true
 	}
-	if it.Delay != nil {
+	if it.Delay != nil || it.Replace && (p.svc.state.Maintenance || item.earlier != nil && item.earlier.follows) {
 		p.addDelayed(tg, &item, size, &out)
 		return out, true
 	}
 	out.Status, out.ID, out.Offset = PushQueued, item.id, tg.first+queend.Offset(len(tg.items))
 	tg.append(&item, size)
+	if item.earlier != nil {
+		p.noteJob(tg, plannedJob{target: tg, index: len(tg.items) - 1})
+	}
 	return out, true
 }
 
@@ -372,11 +372,13 @@ func (p *PushPlan) encodedBytes(it *plannedItem) int {
 
 func (p *PushPlan) emit(tg *target) {
 	p.emitDelayed(tg)
-	if len(tg.items) == 0 {
-		return
+	if len(tg.items) > 0 {
+		p.announce(tg, len(tg.items))
+		p.encode(&p.rec.Encoder, tg)
 	}
-	p.announce(tg, len(tg.items))
-	p.encode(&p.rec.Encoder, tg)
+	if tg.meetsEarlier {
+		p.emitEarlier(tg)
+	}
 }
 
 // announce adds all that precedes n encoded messages of a target to the record.

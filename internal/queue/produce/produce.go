@@ -4,9 +4,10 @@
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
 // push maintenance, pushes go to the spool, a hidden queue (spoolqueue.go), and are drained later
 // (drain.go). An item with a delay is
-// stored as a timer (delay.go, timerbody.go), which package timer fires. On a parallel queue the plan
+// stored as a timer (delay.go), which package timer fires. On a parallel queue the plan
 // chooses the partition (place.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
-// checked in messageoptions.go. A send (send.go) finds duplicates across partitions.
+// checked in messageoptions.go. In a job queue an item also meets the unfinished job with its id (earlier.go,
+// replace.go). A send (send.go) finds duplicates across partitions.
 //
 // # Where to start
 //
@@ -21,6 +22,7 @@
 package produce
 
 import (
+	"cmp"
 	"sync"
 
 	"queend"
@@ -69,21 +71,23 @@ func New(
 
 // PushItem is one message to store. Its byte slices are not kept after the push.
 type PushItem struct {
-	Queue        string
-	Partition    string    // "" is DefaultPartition
-	TxnID        []byte    // empty: the message id is used
-	TraceID      queend.ID // zero: none
-	Headers      []byte    // a validated JSON object; nil: none
-	Payload      []byte    // JSON, verbatim
-	Delay        *Delay    // nil: none
-	Options      MessageOptions
-	Jobs         bool      // a queue that does not exist is created with the preset for jobs
-	id           queend.ID // the message id; zero: a new one is minted
-	encrypted    bool      // Payload is already encrypted
-	byClient     bool      // the client, not the broker, has encrypted Payload
-	confidential bool      // see MarkConfidential
-	placed       bool      // see KeepPartition
-	unchecked    bool      // it is no duplicate, whatever its TxnID
+	Queue          string
+	Partition      string    // "" is DefaultPartition
+	TxnID          []byte    // empty: the message id is used
+	TraceID        queend.ID // zero: none
+	Headers        []byte    // a validated JSON object; nil: none
+	Payload        []byte    // JSON, verbatim
+	Delay          *Delay    // nil: none
+	Options        MessageOptions
+	Jobs           bool      // a queue that does not exist is created with the preset for jobs
+	Replace        bool      // it is the newest version of the job with its TxnID (J11)
+	id             queend.ID // the message id; zero: a new one is minted
+	encrypted      bool      // Payload is already encrypted
+	byClient       bool      // the client, not the broker, has encrypted Payload
+	confidential   bool      // see MarkConfidential
+	placed         bool      // see KeepPartition
+	unchecked      bool      // it is no duplicate, whatever its TxnID
+	fired, follows bool      // see MarkFired
 }
 
 // MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
@@ -100,7 +104,15 @@ func KeepPartition(it *PushItem) { it.placed = true }
 // SetID makes a push store an item under a message id that was promised earlier, or that the client has chosen.
 func SetID(it *PushItem, id queend.ID) { it.id = id }
 
-func (it PushItem) delayed() bool    { return it.Delay != nil }
+// MarkFired says that an item is the message of a timer. If that has state.TimerBody.Follows, the result is
+// PushScheduled and nothing is stored for as long as it must wait.
+func MarkFired(it *PushItem, follows bool) { it.fired, it.follows = true, follows }
+
+// delayed reports whether the item may become a timer.
+func (it PushItem) delayed() bool { return it.Delay != nil || it.Replace }
+
+func (it *PushItem) delay() Delay { return *cmp.Or(it.Delay, &Delay{}) }
+
 func (it PushItem) hasOptions() bool { return it.Options != MessageOptions{} }
 
 // PushStatus is the outcome of one pushed item.

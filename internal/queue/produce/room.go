@@ -84,7 +84,7 @@ func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err err
 			now := svc.engine.Now()
 			for i := 0; i < len(part) && err == nil; i++ {
 				if _, err = svc.optionsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
-					err = svc.checkDelayed(&part[i], now)
+					err = svc.checkDelayed(tenant, &part[i], now)
 				}
 			}
 		})

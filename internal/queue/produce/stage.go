@@ -146,7 +146,9 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 		valid, p.texts, p.Envelopes = true, s.texts[:0], envelopes
 		tg.first += queend.Offset(s.count)
 		tg.bytes, tg.minted, tg.tooLarge = s.bytes, s.minted, s.tooLarge
-		return p.addAll(s.part, s.results)
+		ready := p.addAll(s.part, s.results)
+		valid = !tg.meetsEarlier // which takes further events
+		return ready
 	})
 	if err != nil || !valid {
 		return false, err

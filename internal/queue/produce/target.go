@@ -18,18 +18,21 @@ type targetKey struct {
 // target is a destination partition and the items planned for it.
 type target struct {
 	targetKey
-	id       queend.PartitionID
-	live     *state.Partition // nil if the push creates the partition
-	pool     *plannedPool     // nil unless other partitions may have the originals of its items
-	first    queend.Offset    // the offset of the first item
-	maxKey   uint64           // the highest id sort key in the dedup window; 0 until it is needed
-	since    int64            // when that window begins
-	minted   queend.ID        // its last minted message id
-	items    []plannedItem
-	one      [1]plannedItem // initial storage for items
-	delayed  []plannedItem  // the items that become timers, which take no offset
-	bytes    int
-	tooLarge bool // the items exceed the size limit, so none is stored
+	id      queend.PartitionID
+	live    *state.Partition // nil if the push creates the partition
+	pool    *plannedPool     // nil unless other partitions may have the originals of its items
+	first   queend.Offset    // the offset of the first item
+	maxKey  uint64           // the highest id sort key in the dedup window; 0 until it is needed
+	since   int64            // when that window begins
+	minted  queend.ID        // its last minted message id
+	items   []plannedItem
+	one     [1]plannedItem // initial storage for items
+	delayed []plannedItem  // the items that become timers, which take no offset
+	bytes   int
+	old     oldBacklog // see PushPlan.oldBacklogOf
+
+	meetsEarlier bool // an item has plannedItem.earlier or is replaced
+	tooLarge     bool // the items exceed the size limit, so none is stored
 
 	// seen is a hash table with linear probing, built once there are more than fewItems. A slot
 	// holds an index into items plus one, or 0. It is at most half full.
@@ -45,7 +48,9 @@ type plannedItem struct {
 	id        queend.ID
 	payload   []byte         // as stored
 	options   MessageOptions // as stored
+	earlier   *earlier       // nil unless it does something about them
 	encrypted bool
+	replaced  bool // by a later item of the request
 }
 
 // Up to fewItems items are searched linearly.
@@ -98,6 +103,12 @@ func (tg *target) mayHave(txn []byte) bool {
 		tg.maxKey = tg.live.MaxSortKey(tg.since)
 	}
 	return sortKey <= tg.maxKey
+}
+
+// sortsAbove reports whether an id is a UUID above a sort key.
+func sortsAbove(txn []byte, key uint64) bool {
+	sortKey, ok := segment.Place(txn)
+	return ok && sortKey > key
 }
 
 // versionDigit is the position of the version in the text of a UUID.

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -30,7 +31,7 @@ type Capacity struct {
 	delivery *delivery.Dispatcher
 
 	// FileExpired adds the dead letter of an expired job to a record. The broker sets it before Restore.
-	FileExpired func(*state.Record, *state.Group, *state.Partition, *segment.Message, *state.JobState)
+	FileExpired func(*state.Record, *state.Group, *state.Partition, *segment.Message, *state.JobState) outcome.Entry
 
 	backlogs   map[*state.Queue]*backlog
 	readFailed bool             // a read failed in the last Run; damage must not stop the dropping, so it estimates

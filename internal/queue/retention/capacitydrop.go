@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/store"
 )
@@ -103,7 +104,7 @@ func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) 
 		for _, id := range slices.Sorted(maps.Keys(starts)) {
 			p := svc.state.Partitions.Get(id)
 			svc.losses.NoteRemoval(nil, p, starts[id], ByDropOldest, rec.Timestamp)
-			engine.Discard(rec, p, starts[id], false) // ending a lease would break the order
+			outcome.Remove(svc.engine, rec, p, starts[id], outcome.ByOverflow)
 		}
 		svc.engine.Commit(rec)
 	}

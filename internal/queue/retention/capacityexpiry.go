@@ -188,8 +188,14 @@ func (svc *Capacity) passExpired(s *share) {
 			continue
 		}
 		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
-		outcome.For(svc.engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
-		pos.PassUntouched(rec, g, p, next)
+		step := outcome.Step{Group: g, Partition: p, Before: pos.CursorFor(g), Kind: outcome.Expired}
+		if pos.Cursor.Jobs() == nil {
+			step.Cursor = step.Before.Passed(next - 1)
+		} else {
+			step.Jobs = pos.EditJobs(g, p)
+			step.Jobs.Finish(from, next)
+		}
+		outcome.Finish(svc.engine, rec, &step)
 		traffic.NoteChange(p.Queue)
 	}
 	svc.engine.Commit(rec)

@@ -110,27 +110,26 @@ func (svc *Capacity) expireSome(id queend.PartitionID, r offsets) (next queend.O
 func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, messages []segment.Message) {
 	p := s.partition
 	pos, _ := delivery.PositionOf(nil, g, p)
-	edit, files := pos.EditJobs(g, p), p.Queue.Options.FileExpired
+	step := outcome.Step{Group: g, Partition: p, Before: pos.CursorFor(g), Jobs: pos.EditJobs(g, p), Kind: outcome.Expired}
+	files := p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
-		annotation, cancelled := svc.state.CancelOf(p, g, m.Offset)
 		switch job := pos.Cursor.Jobs().At(m.Offset); {
 		case job == nil || m.Offset < p.Start:
 		case state.Expiry(m) > rec.Timestamp || job.Leased(rec.Timestamp):
 			s.expiries.annotation(m.Offset, state.Expiry(m))
-		case cancelled:
-			outcome.For(svc.engine, rec, g).Add(outcome.CancelledBy(&annotation, p, &job.JobState))
-			edit.Finish(m.Offset, m.Offset+1)
+		case svc.state.IsCancelled(p, g, m.Offset):
+			step.Jobs.Finish(m.Offset, m.Offset+1)
 		case files && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
 		default:
+			end := outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState)
 			if files && !m.Gone {
-				svc.FileExpired(rec, g, p, m, &job.JobState)
-			} else {
-				outcome.For(svc.engine, rec, g).Add(outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState))
+				end = svc.FileExpired(rec, g, p, m, &job.JobState)
 			}
-			edit.Finish(m.Offset, m.Offset+1)
+			step.Own = append(step.Own, end)
+			step.Jobs.Finish(m.Offset, m.Offset+1)
 			delivery.Of(g).Expired++
 		}
 	}
-	edit.AddTo(rec)
+	outcome.Finish(svc.engine, rec, &step)
 }

@@ -5,6 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -115,7 +116,7 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 	p.Oldest = oldest
 	if start > p.Start {
 		svc.losses.NoteRemoval(r.lookup, p, start, ageLimit(&p.Queue.Options), r.rec.Timestamp)
-		engine.Discard(r.rec, p, start, false)
+		outcome.Remove(svc.engine, r.rec, p, start, outcome.ByRetention)
 	}
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0

@@ -1,6 +1,8 @@
 package job
 
 import (
+	"slices"
+
 	"queend"
 	"queend/internal/job/outcome"
 	"queend/internal/queue/deadletter"
@@ -9,41 +11,43 @@ import (
 	"queend/internal/timer"
 )
 
-// verdict is the state of a job with its reasons. Its times are steady, and its texts may be encrypted.
-type verdict struct {
+// status is a Job with the reasons for its state. Its times are steady, and its texts may be encrypted.
+type status struct {
 	Job
 	group       *state.Group
-	subject     subject       // of Job.Current
-	timer       *timer.Job    // if it has no message yet
-	ending      outcome.Entry // that has decided a final state, if any
-	letterGroup string        // of Job.DeadLetter
-	changes     int64         // when the state changes by itself, or 0
+	subject     subject             // of Job.Current
+	timer       *state.ScheduledJob // if it has no message yet
+	ending      outcome.Entry       // that has decided a final state, if any
+	letterGroup string              // of Job.DeadLetter
+	lostAt      int64               // when the lease of its last delivery has expired, if that is how it ended
+	history     []outcome.Entry     // if it was asked for
+	changes     int64               // when the state changes by itself, or 0
 }
 
 // maxLinks bounds the replays that follow passes. It needs one link from a first id, and more only from a later id.
 const maxLinks = 16
 
-// follow is judge for a message, or for its last replay (J2).
-func (r *reader) follow(g *state.Group, s subject) verdict {
-	v := r.judge(g, s)
+// follow is statusOf for a message, or for its last replay (J2).
+func (r *reader) follow(g *state.Group, s subject) status {
+	v := r.statusOf(g, s)
 	first := v.Ref
 	for range maxLinks {
 		if v.ending.Kind != outcome.Replayed || !r.Ready {
 			break
 		}
-		v = r.judge(g, r.subjectOf(v.ending.To))
+		v = r.statusOf(g, r.subjectOf(v.ending.To))
 	}
 	v.Ref = first
 	return v
 }
 
-// judge returns the state of one message for one group.
-func (r *reader) judge(g *state.Group, s subject) verdict {
+// statusOf returns the state of one message for one group. It is the only function that reads one.
+func (r *reader) statusOf(g *state.Group, s subject) status {
 	if !r.Ready { // the subject may be incomplete
-		return verdict{}
+		return status{}
 	}
 	first := r.First(g, s.Job)
-	v := verdict{group: g, subject: s, Job: Job{
+	v := status{group: g, subject: s, Job: Job{
 		Ref: Ref{first.Home, first.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name,
 		Offset: queend.NoOffset, CreatedAt: s.pushed, UnknownGroup: isUnknown(g),
 	}}
@@ -61,16 +65,16 @@ func (r *reader) judge(g *state.Group, s subject) verdict {
 		removedWhileRunning := off < p.Start && job.Leased(r.Now) && !pos.Cursor.IsDone(off)
 		unfinished := removedWhileRunning || pos.IsPending(g, p, off)
 		if r.Needs(exact) && unfinished {
-			r.judgePending(&v, p, &job)
+			r.addPending(&v, p, &job)
 			return v
 		}
 	}
-	r.judgePassed(&v, p)
+	r.addEnd(&v, p)
 	return v
 }
 
-// judgePending decides the state of a message that its group has not passed.
-func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobState) {
+// addPending reads the state of a message that its group has not passed from the cursor.
+func (r *reader) addPending(v *status, p *state.Partition, job *state.JobState) {
 	v.Attempts, v.Failures, v.StartedAt = int64(job.Deliveries), int64(job.Failures), job.Claimed
 	v.Error, v.Worker = job.Error.String(), job.Worker.String()
 	progress, _ := r.State.JobAnnotation(v.progressKey())
@@ -82,6 +86,9 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 	if running {
 		v.State, v.LeaseExpiresAt, v.CancelRequested, v.changes = Running, job.Until, cancelled, job.Until
 		return
+	}
+	if job.Unacked {
+		v.lostAt = job.Until
 	}
 	expiry := state.Never
 	if p.ExpiresFrom(v.Offset) {
@@ -119,7 +126,7 @@ func stageOf(job *state.JobState, now int64) State {
 	return Waiting
 }
 
-func (v *verdict) progressKey() state.AnnotationKey {
+func (v *status) progressKey() state.AnnotationKey {
 	return state.AnnotationKey{Kind: state.Progress, Queue: v.group.Queue.ID, At: v.subject.At, Group: v.group.Name}
 }
 
@@ -129,11 +136,14 @@ var endStates = map[outcome.Kind]State{
 	outcome.Cancelled: Cancelled, outcome.Skipped: Skipped, outcome.Unknown: Done, outcome.Replayed: Done,
 }
 
-// judgePassed decides the state of a message that its group will not get again. p is nil if its partition is gone.
-func (r *reader) judgePassed(v *verdict, p *state.Partition) {
+// addEnd reads the recorded end of a message that its group has passed. p is nil if its partition is gone.
+func (r *reader) addEnd(v *status, p *state.Partition) {
 	g, s := v.group, v.subject
 	end := r.Ending(g, s.Job, s.pushed)
 	letter := r.letterOf(g, p, s)
+	if letter == nil && end.Kind == outcome.Unknown {
+		letter = r.letterOfOriginal(g, p, s)
+	}
 	switch {
 	case letter == nil:
 	case end.Kind == outcome.Expired: // an import gives its dead letter a later time
@@ -143,10 +153,11 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 		letter = nil
 	}
 	v.ending, v.State = end, endStates[end.Kind]
-	if v.State == "" {
-		v.State = r.derive(g, p, s, end.End != 0)
-	} else if v.State != Done {
-		v.EndedAt, v.Attempts, v.Failures = end.Time, end.Attempts, end.Failures
+	switch isInCursor := end.Kind == outcome.Completed && end.End != 0 && end.Started == 0; {
+	case v.State == "":
+		v.State = r.withoutRecord(g, p, s, end.End != 0)
+	case v.State != Done && !isInCursor: // that range has no times
+		v.StartedAt, v.EndedAt, v.Attempts, v.Failures = end.Started, end.Time, end.Attempts, end.Failures
 		v.Worker, v.Error, v.Result = end.Worker, end.Error, end.Value
 	}
 	if letter != nil {
@@ -159,24 +170,23 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	}
 }
 
-// derive decides the state of a passed message without an outcome. reopened means that a seek has gone back over it.
-func (r *reader) derive(g *state.Group, p *state.Partition, s subject, reopened bool) State {
+// withoutRecord returns the state of a passed message for which no end is found. That is "" if its retention is over.
+// reopened is for inferFormat6.
+func (r *reader) withoutRecord(g *state.Group, p *state.Partition, s subject, reopened bool) State {
 	off := s.At.Offset
 	switch {
-	case !retains(p, off): // it may have been removed before it was consumed
-		return Done
-	case p.Reservations().Next(g.Name, off) != off:
+	case s.pushed == 0:
+		return ""
+	case retains(p, off) && p.Reservations().Next(g.Name, off) != off:
 		return Skipped
-	case !r.HasFullHistory(g, s.pushed):
-		return Done
-	case g.Created < s.pushed && s.pushed < g.SeedFor(p) && r.HadGap(g): // a seek may have anticipated the start
-		return Done
-	case s.pushed < g.SeedFor(p) && !reopened, !r.isFor(g, p, off):
-		return Skipped
-	case g.Conflation: // a later message may have stood for it
-		return Done
+	case r.IsFromFormat6(s.pushed):
+		return r.inferFormat6(g, p, s, reopened)
 	}
-	return Completed
+	isBeforeStart := s.pushed < max(g.SeedFor(p), r.LastChange(g)) || r.HasLeapt(g)
+	if isBeforeStart && r.KeepsAllSince(g, max(g.Created, s.pushed)) { // so it has never been pending
+		return Skipped
+	}
+	return ""
 }
 
 // letterOf returns a group's newest dead letter of a message, or nil.
@@ -196,7 +206,21 @@ func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.
 	return newest
 }
 
-func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
+// letterOfOriginal returns the dead letter of a message that a restore has brought back at another offset, or nil.
+func (r *reader) letterOfOriginal(g *state.Group, p *state.Partition, s subject) *state.DeadLetter {
+	if !retains(p, s.At.Offset) {
+		return nil
+	}
+	for _, letter := range slices.Backward(r.lettersOf(g, p, s.ID)) {
+		d, _, found, ready := r.svc.deadLetters.Read(r.Messages, letter)
+		if m, _ := r.message(p, s.At.Offset); r.Needs(ready) && found && d.MessageID == m.ID {
+			return letter
+		}
+	}
+	return nil
+}
+
+func (r *reader) addLetter(v *status, letter *state.DeadLetter) {
 	d, _, found, ready := r.svc.deadLetters.Read(r.Messages, letter)
 	if !r.Needs(ready) || !found {
 		return
@@ -213,7 +237,7 @@ func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
 }
 
 // mayHaveExpired tells the dead letter of an expired job from one whose worker has sent the same error.
-func (r *reader) mayHaveExpired(v *verdict, letter *state.DeadLetter) bool {
+func (r *reader) mayHaveExpired(v *status, letter *state.DeadLetter) bool {
 	if v.Offset == queend.NoOffset {
 		return letter.Queue.Options.FileExpired
 	}
@@ -221,10 +245,10 @@ func (r *reader) mayHaveExpired(v *verdict, letter *state.DeadLetter) bool {
 	return found && state.Expiry(&m) <= letter.FailedAt
 }
 
-// judgeTimer returns the state of a job that is not a message yet.
-func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
+// statusOfTimer returns the state of a job that is not a message yet.
+func (r *reader) statusOfTimer(g *state.Group, t *state.ScheduledJob) status {
 	ref := Ref{state.JobHome(t.Message.Partition), t.JobID()}
-	v := verdict{group: g, timer: t, Job: Job{
+	v := status{group: g, timer: t, Job: Job{
 		Ref: ref, Current: ref, Group: g.Name, State: Scheduled, Offset: queend.NoOffset, Timer: t.Name,
 		Error: t.LastError, CreatedAt: t.Created, NextAttemptAt: t.FiresAt(r.State.Clock.Offset()),
 		UnknownGroup: isUnknown(g),
@@ -232,12 +256,12 @@ func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
 	if r.payloads {
 		v.Payload = timer.PayloadOf(&t.Message)
 	}
-	if cancel, found := r.State.JobAnnotation(timerCancelKey(g, t)); found && timer.Cancels(&cancel, &t.Message) {
+	if cancel, found := r.State.JobAnnotation(timerCancelKey(g, t)); found && t.Message.IsCancelledBy(&cancel) {
 		v.State, v.NextAttemptAt, v.EndedAt = Cancelled, 0, cancel.Time
 	}
 	return v
 }
 
-func timerCancelKey(g *state.Group, t *timer.Job) state.AnnotationKey {
+func timerCancelKey(g *state.Group, t *state.ScheduledJob) state.AnnotationKey {
 	return state.AnnotationKey{Kind: state.TimerCancellation, Queue: g.Queue.ID, Timer: t.Name, Group: g.Name}
 }

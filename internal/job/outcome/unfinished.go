@@ -1,0 +1,177 @@
+package outcome
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+)
+
+// Stage is how far a message has come in all active groups together (J11).
+type Stage uint8
+
+// The stages. The highest of any group counts.
+const (
+	Over    Stage = iota
+	Pending       // it will be delivered
+	Running
+)
+
+// StageOf returns the stage of the message at an address, which need not exist.
+func (r *Reader) StageOf(at state.Address) (stage Stage) {
+	p, off := r.State.Partitions.Peek(at.Partition), at.Offset
+	if p == nil || off < p.Start || off >= p.End {
+		return Over
+	}
+	if !p.Queue.HasActiveGroup() && !r.State.IsCancelled(p, AllGroups(p.Queue), off) {
+		stage = Pending
+	}
+	for g := range p.Queue.ActiveGroups {
+		pos, exact := delivery.PositionOf(r.Lookup, g, p)
+		switch {
+		case !r.Needs(exact) || !pos.IsPending(g, p, off):
+		case new(pos.Standing(p, off)).Leased(r.Now):
+			return Running
+		case !r.State.IsCancelled(p, g, off):
+			stage = Pending
+		}
+	}
+	if stage == Pending && r.HasExpired(at) {
+		return Over
+	}
+	return stage
+}
+
+// HasExpired reports whether a retained message has outlived its time to live.
+func (r *Reader) HasExpired(at state.Address) bool {
+	p := r.State.Partitions.Peek(at.Partition)
+	if p == nil || !p.ExpiresFrom(at.Offset) {
+		return false
+	}
+	m, found, ready := r.Messages.Get(p, at.Offset)
+	return r.Needs(ready) && found && state.Expiry(&m) <= r.Now
+}
+
+// Unfinished is a message that is not Over. The zero value stands for none.
+type Unfinished struct {
+	Job
+	Stage     Stage
+	MessageID queend.ID // zero for a replay
+}
+
+// FindUnfinished searches the messages before end for an id. It leaves out the runs in which none is pending, so one
+// job that is retried for days does not make it search all that were pushed since.
+func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset) Unfinished {
+	for from := r.NextPending(p, p.LocalIDs()); from < end; from = r.NextPending(p, from) {
+		last := end - 1
+		if runs := p.Runs(); !p.InTail(from) {
+			last = min(last, runs[runs.At(from)].Last)
+		}
+		m, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
+		if r.Needs(ready) && m.Found {
+			job := JobAt(p, m.Offset, id)
+			if stage := r.StageOf(job.At); stage != Over {
+				return Unfinished{job, stage, m.ID}
+			}
+		}
+		from = last + 1
+	}
+	return Unfinished{}
+}
+
+// NextPending returns the first message from an offset on that an active group has yet to pass, or the end.
+func (r *Reader) NextPending(p *state.Partition, from queend.Offset) queend.Offset {
+	from = max(from, p.Start)
+	if !p.Queue.HasActiveGroup() {
+		return from
+	}
+	next := p.End
+	for g := range p.Queue.ActiveGroups {
+		pos, exact := delivery.PositionOf(r.Lookup, g, p)
+		r.Needs(exact)
+		first, _ := pos.NextPending(g, p, from)
+		next = min(next, first)
+	}
+	return next
+}
+
+// LinkPartitions returns the partitions with the links of a queue's replays.
+func LinkPartitions(s *state.State, q *state.Queue) (all []*state.Partition) {
+	hidden := s.OutcomeQueueOf(q)
+	if hidden == nil {
+		return nil
+	}
+	add := func(group string) {
+		if p := s.Partition(hidden, state.OutcomePartitionName(state.LinkContent, group)); p != nil && !p.Empty() {
+			all = append(all, p)
+		}
+	}
+	add("")
+	for g := range q.AllGroups {
+		add(g.Name)
+	}
+	return all
+}
+
+// FindReplay returns the last replay of a job with an id, if that is unfinished, and reports whether there is any.
+func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (replay Unfinished, exists bool) {
+	for _, p := range links {
+		link := r.last(p, idKey(home, id), 0, func(*Entry) bool { return true })
+		if link.Kind == 0 {
+			continue
+		}
+		exists = true
+		if stage := r.StageOf(link.To.At); stage > replay.Stage {
+			replay = Unfinished{Job: link.To, Stage: stage}
+		}
+	}
+	return replay, exists
+}
+
+// MaxTimers bounds the timers with one id that Scheduled returns.
+const MaxTimers = 64
+
+// Scheduled returns the timers that will push a job, the next one first. The home "" stands for all. unhashed has the
+// keys of further candidates.
+func (r *Reader) Scheduled(q state.QueueKey, home string, id []byte, unhashed ...string) (all []state.ScheduledJob) {
+	left := MaxTimers
+	add := func(t state.Timer) bool {
+		job, found := r.LoadTimer(t)
+		inHome := home == "" || state.JobHome(job.Message.Partition) == home
+		isKnown := slices.ContainsFunc(all, func(other state.ScheduledJob) bool { return other.Name == t.Name })
+		if found && inHome && !isKnown && bytes.Equal(job.JobID(), id) {
+			all = append(all, job)
+		}
+		left--
+		return left > 0
+	}
+	r.State.TimersOfJob(q, id, home)(add)
+	if slot := len(id) - len(state.SlotLayout); slot > 0 && id[slot] == state.SlotLayout[0] {
+		r.State.TimersOfJob(q, id[:slot], home)(add)
+	}
+	for _, key := range unhashed {
+		if t, pending := r.State.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: key}); pending {
+			add(t)
+		}
+	}
+	offset := r.State.Clock.Offset()
+	slices.SortStableFunc(all, func(a, b state.ScheduledJob) int { return cmp.Compare(a.FiresAt(offset), b.FiresAt(offset)) })
+	return all
+}
+
+// LoadTimer reads the body of a timer.
+func (r *Reader) LoadTimer(t state.Timer) (job state.ScheduledJob, found bool) {
+	p := r.State.Partitions.Get(t.Body.Partition)
+	if p == nil {
+		return job, false
+	}
+	m, found, ready := r.Messages.Get(p, t.Body.Offset)
+	if !r.Needs(ready) || !found {
+		return job, false
+	}
+	body, err := state.DecodeTimerBody(&m)
+	return state.ScheduledJob{Timer: t, Message: body}, err == nil // a listing of timers reports the damage
+}

@@ -1,0 +1,85 @@
+package produce
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/job/outcome"
+	"queend/internal/state"
+)
+
+// An item with Replace is the newest version of its job (J11). It removes the timers of that, and cancels a message
+// that is not running. Beside one that is, it becomes a timer that follows it.
+
+// checkReplace refuses an item that cannot replace a job. The caller holds the lock.
+func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
+	switch q := svc.state.Queue(tenant, it.Queue); {
+	case !it.Replace:
+		return nil
+	case len(it.TxnID) == 0:
+		return engine.Refuse(engine.CodeBadRequest, "replace needs a transactionId")
+	case q == nil || !q.Options.Parallel:
+		const text = `replace needs a queue with the delivery "parallel", which %.200q is not`
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(text, it.Queue))
+	}
+	return cmp.Or(svc.engine.CheckUpgraded("replace"), svc.engine.Memory.CheckReserve(it.Queue))
+}
+
+// noteJob lets later items of the request find the one that a target has just got, and ends the one that it replaces.
+func (p *PushPlan) noteJob(tg *target, job plannedJob) {
+	item, jobs := job.item(), &tg.queue.jobs
+	if item.earlier != nil {
+		tg.meetsEarlier = true
+		if old := item.earlier.planned; old.target != nil {
+			old.item().replaced, old.target.meetsEarlier = true, true
+		}
+	}
+	if !item.Replace && !(job.delayed && jobs.unique) {
+		return
+	}
+	if jobs.planned == nil {
+		jobs.planned = map[idInHome]plannedJob{}
+	}
+	jobs.planned[idInHome{state.JobHome(tg.name), string(item.txn)}] = job
+}
+
+// emitEarlier adds the events for the earlier jobs of a target's items.
+func (p *PushPlan) emitEarlier(tg *target) {
+	var renamed []outcome.Job
+	for i := range tg.delayed {
+		p.endEarlier(tg, &tg.delayed[i])
+	}
+	for i := range tg.items {
+		it, at := &tg.items[i], state.Address{Partition: tg.id, Offset: tg.first + queend.Offset(i)}
+		p.endEarlier(tg, it)
+		if it.replaced {
+			p.cancel(tg, at, it.txn)
+		} else if it.earlier != nil && it.earlier.renames {
+			renamed = append(renamed, outcome.Job{Home: state.JobHome(tg.name), ID: it.txn, At: at})
+		}
+	}
+	if len(renamed) > 0 {
+		outcome.For(p.svc.engine, p.rec, outcome.AllGroups(tg.queue.live)).Rename(renamed...)
+	}
+}
+
+func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
+	if !it.Replace || it.earlier == nil {
+		return
+	}
+	for i := range it.earlier.timers {
+		p.rec.Add(&state.TimerGone{Key: it.earlier.timers[i].Key})
+	}
+	if m := &it.earlier.message; m.Stage != outcome.Over {
+		p.cancel(tg, m.At, m.ID)
+	}
+}
+
+// cancel leaves it to a claim to pass the message, because the record may change the cursors of its partition too.
+func (p *PushPlan) cancel(tg *target, at state.Address, txn []byte) {
+	key := state.AnnotationKey{Kind: state.Cancellation, Queue: tg.queue.id, At: at}
+	annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp, TxnID: string(txn)}
+	p.rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
+}
