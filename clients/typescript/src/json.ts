@@ -21,8 +21,9 @@ export class InexactNumber {
   }
 }
 
-// Up to 15 digits without an exponent always fit into a number. A response is never a bare number.
-const MAY_ROUND = /[:,[][ \t\r\n]*-?\d(?:[\d.]{15}|[\d.]*[eE])/;
+// Up to 15 digits without an exponent always fit into a number. This finds the end of a number and looks back, which
+// is faster than stopping at every colon and comma. A response is never a bare number, so something follows each.
+const MAY_ROUND = /\d[,}\] \t\r\n](?<=(?:[\d.]{16}|\d[eE][+-]?\d+)[^])/;
 const TOKENS = /\\.|"|-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d+)/g;
 
 /** Begins a string that stands for a number. No payload can guess it. */

@@ -58,14 +58,17 @@ export class Member {
   prepare(exchange: Exchange, token: string | undefined): PlainRequest {
     const { path, body } = exchange;
     // The audit trail is for what operators do, and would soon be full of an application's cancels.
-    const headers = { 'x-queen-audit': 'false', ...token && { authorization: `Bearer ${token}` } };
-    const options = { ...this.#options, path: this.#api + path, method: verbOf(exchange), headers };
+    const headers: http.OutgoingHttpHeaders = { 'x-queen-audit': 'false' };
+    if (token) headers.authorization = `Bearer ${token}`;
+    // The members are named, because Node.js 20 is slow to extend an object that begins with a spread.
+    const { hostname, port, ca } = this.#options;
+    const options = { hostname, port, ca, path: this.#api + path, method: verbOf(exchange), headers };
     return { protocol: this.#protocol === https ? 'node:https' : 'node:http', options, body };
   }
 
   async exchange(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> {
     const { body, signal } = exchange;
-    const request = this.#protocol.request({ ...this.prepare(exchange, token).options, agent: this.#agent });
+    const request = this.#protocol.request({ agent: this.#agent, ...this.prepare(exchange, token).options });
     const forget = onAbort(signal, () => request.destroy(new Error('the request is aborted')));
     const outcome = await new Promise<Response | Failure>((resolve) => {
       let isSent = false;

@@ -16,6 +16,14 @@ test('a number is read exactly or not at all', () => {
   }
 });
 
+test('a large number is found whatever follows it', () => {
+  for (const literal of ['10000000000000000', '1e16']) {
+    for (const rest of ['}', ',"b":1}', ' }', '\t}', '\r}', '\n}']) {
+      assert.equal((parse(`{"a":${literal}${rest}`) as { a: unknown }).a, 10n ** 16n, JSON.stringify(rest));
+    }
+  }
+});
+
 test('a value that JSON would change is refused', () => {
   const values = [NaN, -Infinity, 2 ** 53, new Date(NaN), new Map([[1, 2]]), new Set([1]), Promise.resolve(1), Object.assign(new Error('lost'), { code: 1 })];
   for (const amount of values) assert.throws(() => stringify([{ amount }]), /"amount" cannot be sent as JSON/);
