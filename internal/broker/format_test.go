@@ -122,10 +122,7 @@ func (r *rig) inventory() []string {
 }
 
 func optionLine(queue string, o *state.Option, in *state.Options) string {
-	if o.Number != nil {
-		return fmt.Sprintf("option %q %s=%d", queue, o.Name, *o.Number(in))
-	}
-	return fmt.Sprintf("option %q %s=%v", queue, o.Name, *o.Toggle(in))
+	return fmt.Sprintf("option %q %s=%v", queue, o.Name, o.Of(in))
 }
 
 func cursorLine(of string, cur *state.Cursor) string {

@@ -47,6 +47,8 @@ type Options struct {
 	PartitionIdleSeconds       int64 `dump:",omitzero"`
 	MaxRunSeconds              int64 `dump:",omitzero"`
 	ResultRetentionSeconds     int64 `dump:",omitzero"`
+
+	OnFailure string `dump:",omitzero"` // the queue that gets a notice of each job that fails or expires (J13)
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -72,6 +74,9 @@ const ImplicitLeaseSeconds = 60
 // instead of being dropped (R26).
 func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterMaxRetries }
 
+// ReportsExpiry reports whether a message that expires becomes a dead letter or causes a notice.
+func (o *Options) ReportsExpiry() bool { return o.FileExpired || o.OnFailure != "" }
+
 // Limited reports whether the backlog of the queue has a limit.
 func (o *Options) Limited() bool { return o.MaxMessages > 0 || o.MaxBytes > 0 }
 
@@ -89,7 +94,7 @@ func AckWindow(o *Options, floor int64) int64 {
 func (o *Options) format() int {
 	format := 1
 	for _, option := range OptionTable {
-		if option.Number != nil && *option.Number(o) != 0 || option.Toggle != nil && *option.Toggle(o) {
+		if option.Of(o) != option.Of(&Options{}) {
 			format = max(format, option.Format)
 		}
 	}
@@ -97,13 +102,14 @@ func (o *Options) format() int {
 }
 
 // encode writes the numbers and then the switches, each in the order of OptionTable and
-// with their count in front. An option that is added later reads as zero from older records.
+// with their count in front. An option that is added later reads as zero from older records. A text has a switch that
+// says whether it is set, and those that are follow the switches.
 func (o *Options) encode(e *codec.Encoder) {
 	table, format := OptionTable, o.format()
 	if later := slices.IndexFunc(table, func(option Option) bool { return option.Format > format }); later >= 0 {
 		table = table[:later]
 	}
-	numbers, switches := o.fields(table)
+	numbers, switches, texts := o.fields(table)
 	e.Uint(uint64(len(numbers)))
 	for _, v := range numbers {
 		e.Int(*v)
@@ -112,21 +118,35 @@ func (o *Options) encode(e *codec.Encoder) {
 	for _, v := range switches {
 		e.Bool(*v)
 	}
-}
-
-func (o *Options) fields(table []Option) (numbers []*int64, switches []*bool) {
-	for _, option := range table {
-		if option.Number != nil {
-			numbers = append(numbers, option.Number(o))
-		} else {
-			switches = append(switches, option.Toggle(o))
+	for _, text := range texts {
+		if *text.isSet {
+			e.Text(*text.value)
 		}
 	}
-	return numbers, switches
+}
+
+type textField struct {
+	isSet *bool
+	value *string
+}
+
+func (o *Options) fields(table []Option) (numbers []*int64, switches []*bool, texts []textField) {
+	for _, option := range table {
+		switch {
+		case option.Number != nil:
+			numbers = append(numbers, option.Number(o))
+		case option.Toggle != nil:
+			switches = append(switches, option.Toggle(o))
+		default:
+			isSet := new(*option.Text(o) != "")
+			switches, texts = append(switches, isSet), append(texts, textField{isSet, option.Text(o)})
+		}
+	}
+	return numbers, switches, texts
 }
 
 func (o *Options) decode(d *codec.Decoder) {
-	numbers, switches := o.fields(OptionTable)
+	numbers, switches, texts := o.fields(OptionTable)
 	for i := range d.Count(1) {
 		v := d.Int()
 		if i < len(numbers) {
@@ -137,6 +157,11 @@ func (o *Options) decode(d *codec.Decoder) {
 		v := d.Bool()
 		if i < len(switches) {
 			*switches[i] = v
+		}
+	}
+	for _, text := range texts {
+		if *text.isSet {
+			*text.value = d.Text()
 		}
 	}
 }

@@ -24,6 +24,8 @@ func (v *QueueSet) Set(s *Setting) error {
 	case !known, o.Replacement != "" && s.Int == 0:
 	case o.Replacement != "":
 		return fmt.Errorf("%s no longer exists; use %s", s.Name, o.Replacement)
+	case o.Text != nil:
+		*o.Text(&v.Options) = s.Text
 	case o.Toggle != nil && s.Null:
 		*o.Toggle(&v.Options) = *o.Toggle(&defaults)
 	case o.Words != nil && !slices.Contains(o.Words, s.Text):

@@ -11,9 +11,10 @@ type Option struct {
 	Help    string // full sentences of plain text
 	Format  int    // the data format that the option needs once it is set
 
-	// One of these two is set, except for the labels, which are texts.
+	// One of these is set, except for the labels, which are texts.
 	Number func(*Options) *int64
 	Toggle func(*Options) *bool
+	Text   func(*Options) *string
 
 	Unit    string   // of a number
 	Max     int64    // if not 0, the highest number
@@ -24,6 +25,17 @@ type Option struct {
 	Replacement string
 
 	hidden bool // not in Queen's API, so responses show it only when it was sent or is set
+}
+
+// Of returns the value of an option of OptionTable.
+func (o *Option) Of(in *Options) any {
+	switch {
+	case o.Number != nil:
+		return *o.Number(in)
+	case o.Toggle != nil:
+		return *o.Toggle(in)
+	}
+	return *o.Text(in)
 }
 
 // The units that the commands accept in other spellings too, such as 2m or 512MiB.
@@ -183,5 +195,8 @@ var OptionTable = []Option{
 	{Name: "resultRetentionSeconds", Section: sectionRetention, Title: "Keep results for",
 		Format: 6, hidden: true,
 		Number: func(o *Options) *int64 { return &o.ResultRetentionSeconds }, Unit: UnitSeconds,
-		Help: "How long the result of a job is kept, or that it has failed, expired or was cancelled. 0 means a day."},
+		Help: "How long a finished job keeps its state, result and history. 0 means a day."},
+	{Name: "onFailure", Section: sectionDeadLetters, Title: "Report failed jobs to", Format: 7, hidden: true,
+		Text: func(o *Options) *string { return &o.OnFailure },
+		Help: "The name of a queue that gets a notice of each job that fails for good or expires."},
 }

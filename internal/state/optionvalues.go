@@ -63,13 +63,13 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 	}
 	for _, d := range OptionTable {
 		v := OptionValue{Name: d.Name, Kind: OptionInt}
-		atDefault := false
-		if d.Toggle != nil {
+		switch {
+		case d.Toggle != nil:
 			v.Kind, v.Bool = OptionBool, *d.Toggle(o)
-			atDefault = v.Bool == *d.Toggle(&defaults)
-		} else {
+		case d.Text != nil:
+			v.Kind, v.Text = OptionText, *d.Text(o)
+		default:
 			v.Int = *d.Number(o)
-			atDefault = v.Int == *d.Number(&defaults)
 		}
 		if d.Words != nil {
 			v = OptionValue{Name: d.Name, Kind: OptionText, Text: d.Words[0]}
@@ -78,7 +78,7 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 			}
 		}
 		wasSent := slices.ContainsFunc(sent, func(s Setting) bool { return s.Name == d.Name })
-		isShown := !d.hidden || !atDefault || wasSent
+		isShown := !d.hidden || d.Of(o) != d.Of(&defaults) || wasSent
 		if isShown && d.Replacement == "" {
 			out = append(out, v)
 		}
@@ -90,10 +90,7 @@ func (v *QueueSet) Values(sent []Setting) []OptionValue {
 func ChangedOptions(a, b *Options) []string {
 	changed := []string{}
 	for _, d := range OptionTable {
-		if d.Replacement != "" {
-			continue
-		}
-		if d.Toggle != nil && *d.Toggle(a) != *d.Toggle(b) || d.Number != nil && *d.Number(a) != *d.Number(b) {
+		if d.Replacement == "" && d.Of(a) != d.Of(b) {
 			changed = append(changed, d.Name)
 		}
 	}

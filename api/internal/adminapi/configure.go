@@ -34,6 +34,11 @@ func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	case !r.MayUse(c.Queue):
 		return nil, httpx.ErrResponded
 	}
+	for _, s := range c.Settings {
+		if s.Name == "onFailure" && s.Text != "" && !r.MayUse(s.Text) { // or a token could write to any queue
+			return nil, httpx.ErrResponded
+		}
+	}
 	c.Tenant = r.Tenant
 	out, err := r.Broker.Admin.Configure(ctx, c)
 	if err != nil {

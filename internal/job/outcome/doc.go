@@ -10,6 +10,7 @@
 //	names.go               which job has an id
 //	unfinished.go          whether that is a timer or a message that is not over
 //	history.go             the attempts and the log of a job
+//	notice.go              telling another queue of a failure
 //	format6.go             the ends from before all were recorded
 //
 // # Design

@@ -94,6 +94,8 @@ type Entry struct {
 	// For a link: the job before its first replay, and after this one. Job equals To in the link that leads back.
 	First, To Job
 
+	Reported Reported // not stored
+
 	// Decode sets these.
 	Group    queend.GroupID // 0: all
 	Stored   queend.Offset  // in its outcome partition

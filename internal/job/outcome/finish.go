@@ -268,5 +268,6 @@ func (f *finisher) flush() {
 		}
 	}
 	f.w.Add(f.Own...)
+	f.w.Notify(f.Own...)
 	f.w.Add(f.cancelled...)
 }

@@ -138,6 +138,9 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if err := checkDelivery(svc.state.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
+	if err := svc.checkOnFailure(ev.set); err != nil {
+		return nil, nil, err
+	}
 	if ev.isNew && svc.engine.Memory.GrowthAllowance() == 0 {
 		return nil, nil, svc.engine.Memory.Refusal(c.Queue)
 	}

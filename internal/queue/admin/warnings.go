@@ -61,6 +61,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 			"partitionIdleSeconds is now the default"+remedy)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)
+		warn(before.OnFailure != "" && after.OnFailure == "", "onFailure is now off"+remedy)
 		warn(before.AckIndividually && !after.AckIndividually, "ackMode is now cumulative"+remedy)
 		warn(before.RedeliveryJitterPercent > 0 && after.RedeliveryJitterPercent == 0, "redeliveryJitterPercent is now off"+remedy)
 		warn(before.Limited() && !after.Limited(), "the backlog is no longer limited (maxMessages, maxBytes)"+remedy)

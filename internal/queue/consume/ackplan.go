@@ -224,6 +224,9 @@ func (target *ackTarget) storedBytes() (n int) {
 		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 2*len(f.LastError) + 3*produce.MessageOverhead
 		n += len(f.Message.TxnID) + len(target.Partition.Name) + len(f.Worker) + produce.MessageOverhead // its outcome
 	}
+	if target.Partition.Queue.Options.OnFailure != "" {
+		n += (len(target.deadLetters) + len(target.outcomes)) * outcome.NoticeBytes
+	}
 	return n + target.outcomeBytes()
 }
 

@@ -7,6 +7,7 @@ import (
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
+	"queend/segment"
 )
 
 // orderedClaim is the part of a claim for ordered partitions. It delivers one batch from the cursor on, and leases the
@@ -175,15 +176,25 @@ func (oc *orderedClaim) countAttempt(inflight *state.Inflight, c *candidate, las
 	inflight.AttemptStart, inflight.AttemptEnd = c.from, last
 }
 
+// readsHead reports whether a message at the delivery limit is read before it is given up. Otherwise one that is
+// damaged can be dropped too.
+func readsHead(o *state.Options) bool { return state.FilesDeadLetters(o) || o.OnFailure != "" }
+
 // deadLetterHead moves the cursor of a candidate past its head, which has reached the delivery limit (A3).
 // The message is filed, or dropped if the queue keeps no dead letters.
 func (oc *orderedClaim) deadLetterHead(rec *state.Record, c *candidate) {
-	cur := c.pos.Cursor
+	cur, o := c.pos.Cursor, &c.partition.Queue.Options
+	oc.claim.noteLost(rec, c, []segment.Message{{Offset: c.from}})
 	var own []outcome.Entry
 	switch {
 	case oc.svc.state.IsCancelled(c.partition, c.group, c.from):
-	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
+	case !readsHead(o):
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
+	case !state.FilesDeadLetters(o) || c.msgs[0].Gone:
+		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
+		end := outcome.Ended(outcome.Dropped, c.partition, c.from, c.msgs[0].TxnID, new(c.pos.Standing(c.partition, c.from)))
+		end.Error = deliveryLimit
+		own = append(own, end)
 	default:
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		failure := deadletter.Failure{

@@ -141,7 +141,7 @@ func (oc *orderedClaim) gather(c *candidate, maxBytes int64) action {
 func (oc *orderedClaim) gatherHead(c *candidate) action {
 	c.max = 0 // a dead letter takes no room in the batch
 	switch {
-	case !state.FilesDeadLetters(&c.partition.Queue.Options):
+	case !readsHead(&c.partition.Queue.Options):
 	case !oc.pop.reader.fetch(c, 1, 0):
 		return actionLoad
 	case len(c.msgs) == 0 || c.msgs[0].Offset != c.from:

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"queend/internal/job/outcome"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -26,15 +27,19 @@ func outcomeOf(rec *state.Record, p *state.Partition, f *Entry) outcome.Entry {
 	if f.Text == Expired && state.Expiry(m) <= rec.Timestamp {
 		kind = outcome.Expired
 	}
+	_, origin := header.SplitOrigin(m.Headers)
 	return outcome.Entry{
-		Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
+		Reported: outcome.Reported{FirstID: origin.TxnID, Error: f.Text},
+		Kind:     kind, Job: outcome.JobAt(p, m.Offset, m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 	}
 }
 
 // FileTimer is File for the message of a timer, which no group has had.
 func (svc *Service) FileTimer(rec *state.Record, p *state.Partition, f *Entry) {
 	_, end := svc.File(rec, TimerGroup, p, f)
-	outcome.For(svc.engine, rec, ownerOf(p.Queue, TimerGroup)).Add(end)
+	w := outcome.For(svc.engine, rec, ownerOf(p.Queue, TimerGroup))
+	w.Add(end)
+	w.Notify(end)
 }
 
 // findFirst returns the job of the chosen dead letter, and the job that it was before its first replay.

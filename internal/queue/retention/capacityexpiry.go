@@ -172,10 +172,10 @@ func (s *share) noteLifetimes(messages []segment.Message, now int64) {
 }
 
 // passExpired moves the groups past the expired messages that are next for them, so that retention can remove those.
-// Dead letters are left to the claim, which knows the filter of its group.
+// Dead letters and notices are left to the claim, which knows the filter of its group.
 func (svc *Capacity) passExpired(s *share) {
 	p := s.partition
-	if p.Queue.Options.FileExpired || svc.frozen() {
+	if p.Queue.Options.ReportsExpiry() || svc.frozen() {
 		return
 	}
 	rec := svc.engine.Begin()

@@ -120,7 +120,7 @@ func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, 
 			s.expiries.annotation(m.Offset, state.Expiry(m))
 		case svc.state.IsCancelled(p, g, m.Offset):
 			step.Jobs.Finish(m.Offset, m.Offset+1)
-		case files && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
+		case p.Queue.Options.ReportsExpiry() && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
 		default:
 			end := outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState)
 			if files && !m.Gone {
