@@ -87,7 +87,7 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	return v
 }
 
-// laterJob returns the address of the job that has taken an id after the push of its last known message. That time is 0
+// laterJob returns the address of the job that has taken an id since the push of its last known message. That time is 0
 // if the queue has forgotten them all, so that only an outcome or a dead letter can be left.
 func (r *reader) laterJob(
 	g *state.Group, homes []*state.Partition, wanted outcome.Job, pushed int64,
@@ -111,7 +111,7 @@ func (r *reader) laterJob(
 			}
 		}
 	}
-	return last.At, last.Time > pushed && r.Ready
+	return last.At, last.Time >= max(pushed, 1) && r.Ready
 }
 
 func (r *reader) homes(name string, txn []byte) []*state.Partition {

@@ -69,9 +69,18 @@ func NamePartition(s *state.State, q *state.Queue) *state.Partition {
 	return nil
 }
 
-// Name returns the newest name with an id. Its Kind is 0 if there is none.
-func (r *Reader) Name(q *state.Queue, home string, id []byte) Entry {
-	return r.last(NamePartition(r.State, q), idKey(home, id), 0, func(*Entry) bool { return true })
+// Name returns the name of the last job with an id. Its Kind is 0 if there is none. A job that has taken the id over
+// counts, even if an earlier one has ended since.
+func (r *Reader) Name(q *state.Queue, home string, id []byte) (name Entry) {
+	for x := range r.each(NamePartition(r.State, q), idKey(home, id), 0) {
+		if x.Kind != Named {
+			return *x
+		}
+		if name.Kind == 0 {
+			name = *x
+		}
+	}
+	return name
 }
 
 // HasName reports whether Name would find one among some names, and is faster for an id that is new.

@@ -55,7 +55,7 @@ func (r *Reader) HasExpired(at state.Address) bool {
 	return r.Needs(ready) && found && state.Expiry(&m) <= r.Now
 }
 
-// Unfinished is a message that is not Over. The zero value stands for none.
+// Unfinished is a message that a group has yet to pass. The zero value stands for none.
 type Unfinished struct {
 	Job
 	Stage     Stage
@@ -64,7 +64,8 @@ type Unfinished struct {
 
 // FindUnfinished searches the messages before end for an id. It leaves out the runs in which none is pending, so one
 // job that is retried for days does not make it search all that were pushed since.
-func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset) Unfinished {
+// If all that it meets are Over, it returns the last of those.
+func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset) (found Unfinished) {
 	for from := r.NextPending(p, p.LocalIDs()); from < end; from = r.NextPending(p, from) {
 		last := end - 1
 		if runs := p.Runs(); !p.InTail(from) {
@@ -73,13 +74,13 @@ func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset
 		m, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
 		if r.Needs(ready) && m.Found {
 			job := JobAt(p, m.Offset, id)
-			if stage := r.StageOf(job.At); stage != Over {
-				return Unfinished{job, stage, m.ID}
+			if found = (Unfinished{job, r.StageOf(job.At), m.ID}); found.Stage != Over {
+				return found
 			}
 		}
 		from = last + 1
 	}
-	return Unfinished{}
+	return found
 }
 
 // NextPending returns the first message from an offset on that an active group has yet to pass, or the end.

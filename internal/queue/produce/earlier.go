@@ -181,6 +181,8 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 		if replay.Stage == outcome.Over {
 			found.message = x.unfinished()
 		}
+		// Such a job gets a name when it is passed, which must not be taken for that of this one.
+		found.renames = found.renames || found.message.ID != nil || found.planned.target != nil
 		if x.plan.Ends != nil && found.message.Stage != outcome.Over && x.plan.Ends(found.message.At) {
 			found.message = outcome.Unfinished{}
 		}
@@ -264,7 +266,7 @@ func (x *earlierSearch) planned() plannedJob {
 }
 
 // unfinished searches the messages that the dedup window has not ruled out.
-func (x *earlierSearch) unfinished() outcome.Unfinished {
+func (x *earlierSearch) unfinished() (found outcome.Unfinished) {
 	for home := range x.target.homes {
 		end := home.live.End
 		if !x.item.Replace && !x.item.follows {
@@ -272,9 +274,11 @@ func (x *earlierSearch) unfinished() outcome.Unfinished {
 		}
 		if m := x.FindUnfinished(home.live, x.item.txn, end); m.Stage != outcome.Over {
 			return m
+		} else if m.ID != nil {
+			found = m
 		}
 	}
-	return outcome.Unfinished{}
+	return found
 }
 
 func (x *earlierSearch) hasDeadLetter() bool {

@@ -1,0 +1,307 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
+)
+
+// version returns an item with the id "a" and a payload. Its words are "later", "replace" and a priority.
+func version(payload string, words ...string) produce.PushItem {
+	it := produce.PushItem{Queue: "q", TxnID: []byte("a"), Payload: []byte(payload)}
+	for _, word := range words {
+		switch word {
+		case "later":
+			inAnHour(&it)
+		case "replace":
+			it.Replace = true
+		default:
+			it.Options.Priority = int32(word[0] - '0')
+		}
+	}
+	return it
+}
+
+func (r *rig) wantStatuses(want string, items ...produce.PushItem) {
+	r.Helper()
+	names := map[produce.PushStatus]string{
+		produce.PushQueued: "queued", produce.PushDuplicate: "duplicate", produce.PushScheduled: "scheduled",
+	}
+	var got []string
+	for _, result := range r.pushJobs(items...) {
+		got = append(got, names[result.Status])
+	}
+	assert.Equal(r, strings.Join(got, " "), want)
+}
+
+// runAll completes the jobs that can be delivered, and checks their payloads.
+func (r *rig) runAll(want string) {
+	r.Helper()
+	got := r.pop(100)
+	var payloads []string
+	for _, m := range got.Messages {
+		payloads = append(payloads, string(m.Payload))
+	}
+	assert.Equal(r, strings.Join(payloads, " "), want)
+	if want != "" {
+		got.settleJobs("completed")
+	}
+}
+
+func (r *rig) purgeQ() {
+	r.Helper()
+	_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
+	r.must(err)
+}
+
+func TestJ11_AnUnfinishedJobKeepsItsIDHoweverLongItWaits(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "leaseTime=600")
+	stillTaken := func() {
+		t.Helper()
+		for _, step := range []func(){func() { r.pass(2 * state.Second) }, r.flushed, r.reopen} {
+			step()
+			r.wantStatuses("duplicate duplicate", version("2", "7"), version("3", "later"))
+		}
+	}
+	r.wantStatuses("scheduled duplicate duplicate", version("1", "later"), version("2"), version("3", "later"))
+	stillTaken()
+	r.fireAfter(state.Hour)
+	stillTaken()
+	running := r.pop(1).want("a")
+	stillTaken()
+	running.settleJobs("dlq")
+	r.retryJob("a")
+	stillTaken()
+	r.runAll("1")
+	r.wantStatuses("queued", version("4"))
+	assert.Equal(t, string(r.job("a").Payload), "4")
+}
+
+func TestJ11_WithoutAWindowAnIDMayNameSeveralJobs(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=0")
+	for range 2 {
+		r.wantStatuses("queued", version("1"))
+		r.wantStatuses("scheduled", version("2", "later"))
+	}
+	r.fireAfter(state.Hour)
+	r.runAll("1 1 2 2")
+}
+
+func TestJ11_ACancelledDelayedJobHoldsItsIDForTheWindow(t *testing.T) {
+	for name, cancel := range map[string]func(*rig){
+		"as a job": func(r *rig) { r.cancel("", "a") },
+		"by its key": func(r *rig) {
+			_, err := r.b.Timers.Cancel(r.Context(), state.DefaultTenant, "q", r.job("a").Timer, nil)
+			r.must(err)
+		},
+		"with all timers": func(r *rig) {
+			_, err := r.b.Timers.CancelMany(r.Context(), timer.Selection{Tenant: state.DefaultTenant, Queue: "q"})
+			r.must(err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newPoolRig(t, "dedupWindowSeconds=60")
+			r.wantStatuses("scheduled", version("1", "later"))
+			r.flushed()
+			cancel(r)
+			r.lastingStates("a=cancelled")
+			r.wantStatuses("duplicate", version("2"))
+			r.pass(61 * state.Second)
+			r.wantStatuses("queued", version("3"))
+			r.runAll("3")
+			r.lastingStates("a=completed")
+		})
+	}
+}
+
+func TestJ11_ReplaceLeavesOnlyTheNewestVersion(t *testing.T) {
+	for first, then := range map[string]string{"": "later", "later": "", "3": "7"} {
+		for _, together := range []bool{false, true} {
+			t.Run(fmt.Sprint(first, ",", then, ",", together), func(t *testing.T) {
+				r := newPoolRig(t)
+				items := []produce.PushItem{
+					version("1", strings.Fields(first)...), version("2", strings.Fields(first+" replace")...),
+					version("3", strings.Fields(then+" replace")...), version("4"),
+				}
+				if together {
+					r.pushJobs(items...)
+				}
+				for i := 0; i < len(items) && !together; i++ {
+					r.pushJobs(items[i])
+					r.flushed()
+				}
+				assert.Equal(t, string(r.job("a").Payload), "3")
+				r.fireAfter(state.Hour)
+				r.runAll("3")
+				r.lastingStates("a=completed")
+				r.wantStatuses("queued", version("5", "replace")) // in spite of the window
+			})
+		}
+	}
+}
+
+func TestJ11_ReplaceRunsAfterARunningJobAndItsRetries(t *testing.T) {
+	r := newPoolRig(t, "leaseTime=600", "retryLimit=1")
+	r.wantStatuses("queued", version("1"))
+	running := r.pop(1).want("a")
+	r.wantStatuses("scheduled scheduled", version("2", "replace"), version("3", "replace"))
+	r.fireAfter(state.Minute)
+	r.runAll("")
+	running.settleJobs("failed")
+	r.reopen()
+	r.fireAfter(state.Minute)
+	r.runAll("1")
+	r.states("a=scheduled")
+	r.fireAfter(10 * state.Second)
+	r.runAll("3")
+}
+
+func TestJ11_ReplaceNeedsAnIDAndAJobQueue(t *testing.T) {
+	r := newPoolRig(t)
+	noID, ordered := version("1", "replace"), version("1", "replace")
+	noID.TxnID, ordered.Queue = nil, "other"
+	for _, it := range []produce.PushItem{noID, ordered} {
+		_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{version("0"), it})
+		assert.ErrorContains(t, err, "replace needs")
+	}
+	r.states("a=")
+}
+
+func TestJ11_EachFiringOfATimerThatFollowsIsAJob(t *testing.T) {
+	r := newPoolRig(t)
+	for _, payload := range []string{"1", "2"} {
+		op := timer.Op{Queue: "q", Key: "k", TxnID: []byte("a"), Payload: []byte(payload), Follow: true}
+		_, err := r.b.Timers.Apply(t.Context(), state.DefaultTenant, nil, []timer.Op{op})
+		r.must(err)
+		r.fireAfter(state.Second)
+	}
+	r.runAll("1")
+	r.fireAfter(10 * state.Second)
+	r.runAll("2")
+}
+
+func TestJ11_ADeadLetterIsNotReplayedBesideAnotherJobWithItsID(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.pop(1).settleJobs("dlq")
+	letter := r.job("a").DeadLetter
+	replay := func() bool {
+		out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letter, deadletter.ReplayTarget{}, nil)
+		r.must(err)
+		return !out.Duplicate
+	}
+	r.pass(2 * state.Second)
+	r.wantStatuses("queued", version("2"))
+	assert.Assert(t, !replay())
+	r.runAll("2")
+	assert.Assert(t, replay())
+	assert.Equal(t, string(r.job("a").Payload), "1")
+}
+
+func TestJ11_ATransactionMayPushTheIDOfTheJobThatItCompletes(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.pass(2 * state.Second)
+	next := version("2")
+	assert.Equal(t, r.transact([]consume.TxnOp{{Push: &next}}).Reason, "duplicate")
+	ack := r.pop(1).itemsFor("completed")[0]
+	assert.Equal(t, r.transact([]consume.TxnOp{{Ack: &ack}, {Push: &next}}).Reason, "")
+	r.runAll("2")
+}
+
+func TestJ2_ALaterJobInheritsNothingWhenBothAreForgotten(t *testing.T) {
+	for end, want := range map[string]job.State{"completed": job.Completed, "purged": job.Skipped} {
+		inBothDeliveries(t, func(r *rig, _ bool) {
+			forget := func() { r.idleFor(2 * state.Hour) }
+			r.pop(1).completeWith("a", `"morning"`)
+			r.pop(1).ack("b=dlq")
+			forget()
+			assert.Equal(r, string(r.job("a").Result), `"morning"`)
+			r.pushTo("q", "", "a", "b")
+			if end == "purged" {
+				r.purgeQ()
+			} else {
+				r.pop(2).ack("a=completed b=completed")
+			}
+			forget()
+			for _, id := range []string{"a", "b"} {
+				got := r.job(id)
+				assert.Assert(r, got.State == want && len(got.Result) == 0 && got.DeadLetter.IsZero(), "%+v", got)
+			}
+		}, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	}
+}
+
+func TestJ2_ARemovedJobSaysWhy(t *testing.T) {
+	for cause, options := range map[string][]string{
+		"removed by a purge": nil, "removed by retention": {"maxWaitTimeSeconds=60"},
+		"removed to make room": {"maxMessages=2", "overflow=dropOldest"},
+	} {
+		inBothDeliveries(t, func(r *rig, _ bool) {
+			r.pop(1).ack("a=completed")
+			r.pushTo("q", "", "c", "d")
+			if options == nil {
+				r.purgeQ()
+			}
+			r.runFor(2 * state.Minute)
+			r.lastingStates("a=completed b=skipped")
+			assert.Equal(r, r.job("b").Error, cause)
+		}, options...)
+	}
+}
+
+func TestJ2_AnOrderedQueueStoresNothingForItsAcks(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", series("m", 20)...)
+	for i := range 20 {
+		r.pop(1).ack(fmt.Sprintf("m%d=completed", i))
+	}
+	s := r.b.Engine.State
+	assert.Assert(t, s.OutcomeQueueOf(s.Queue(state.DefaultTenant, "q")) == nil)
+	r.seekJobs(admin.SeekTarget{ToBeginning: true})
+	r.seekJobs(admin.SeekTarget{ToEnd: true})
+	r.lastingStates("m0=skipped m19=skipped")
+}
+
+func TestJ6_ACancelHoldsForEveryMessageOfARetriedJob(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(2).ack("a=dlq b=completed")
+		replay := string(r.retryJob("a").Current.ID)
+		r.pop(1).ack(replay + "=dlq")
+		r.retryJob("a")
+		r.cancel("", "a")
+		r.seekJobs(admin.SeekTarget{ToBeginning: true})
+		r.pop(10).want("b")
+		r.popAs("later", 10).want("b")
+		r.statesFor("later", "a=cancelled")
+	})
+}
+
+func TestJ1_AJobIsFoundWithoutItsPartition(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	r.pushTo("q", "gone", "result")
+	r.pop(1).completeWith("result", "7")
+	r.idleFor(2 * state.Hour)
+	assert.Assert(t, r.b.Engine.State.PartitionNamed(state.DefaultTenant, "q", "gone") == nil)
+	for i := range 600 {
+		r.pushTo("q", fmt.Sprint("p", i), fmt.Sprint("j", i), "twice"[:5*(i/598)]+"x")
+	}
+	r.pushJob("timer", func(it *produce.PushItem) { inAnHour(it); it.Partition = "new/~" })
+	r.lastingStates("result=completed j599=waiting timer=scheduled none=")
+	assert.Equal(t, r.job("j300").Partition, "p300")
+	assert.Equal(t, r.cancel("", "j7")[0].State, job.Cancelled)
+	_, err := r.b.Jobs.Get(t.Context(), job.Query{Scope: scopeOfQ(""), Jobs: []job.Ref{refOf("twicex")}})
+	assert.ErrorContains(t, err, `must name one of ["p598" "p599"]`)
+	assert.Assert(t, !engine.IsNotFound(err))
+}
