@@ -17,7 +17,7 @@ import (
 type ConsumeOptions struct {
 	Queue     string
 	Partition string // empty means all partitions
-	Group     string // empty means the default group
+	Group     string // empty means the default group, or the only group of a job queue
 	Mode      string // "all" makes a new named group start at the oldest message
 	Worker    string // names this consumer in the lists of leases and workers
 
@@ -171,7 +171,7 @@ func (c *Claimed) runLength(wanted int) int {
 func (s *session) pop(ctx context.Context, p Pop) Claimed {
 	o := &s.options
 	p.Partition, p.Group, p.Mode, p.Worker, p.LeaseSeconds = o.Partition, o.Group, o.Mode, o.Worker, wholeSeconds(o.Lease)
-	p.Where, p.Preset = o.Where, s.preset
+	p.Where, p.Preset, p.asWorker = o.Where, s.preset, true
 	if o.Concurrency > 1 {
 		p.Concurrency = o.Concurrency
 	}

@@ -28,6 +28,8 @@ type Pop struct {
 	// Where is a filter such as "data.total > 100". The first pop of a named group stores it, and the group then
 	// receives only the messages that match. The queue must exist.
 	Where string
+
+	asWorker bool // the pop is that of Consume, so the broker keeps a job queue from getting a second group by accident
 }
 
 // popPath returns the path that a pop requests.
@@ -82,6 +84,9 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	}
 	if p.AutoAck {
 		q.Set("autoAck", "true")
+	}
+	if p.asWorker {
+		q.Set("asWorker", "true")
 	}
 	if p.ByPriority {
 		q.Set("byPriority", "true")

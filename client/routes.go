@@ -203,6 +203,11 @@ type Import struct {
 	FlowKeys []ImportedFlowKey `json:"flowKeys,omitempty"` // at most 1,000, of policies that exist
 
 	Annotations map[string]string `json:"annotations,omitempty"` // replace those of the queue
+
+	// ForWorkers declares one group, and nothing else. As the first named group of a job queue, it takes the place of
+	// the default group, or is refused.
+	ForWorkers bool `json:"forWorkers,omitempty"`
+	DryRun     bool `json:"dryRun,omitempty"`
 }
 
 // ImportedGroup is a group with its cursors.

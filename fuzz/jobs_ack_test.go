@@ -102,7 +102,11 @@ func (r *jobRun) sendAcks(acks []jobAck) {
 	for i := range acks {
 		items = append(items, acks[i].item)
 	}
-	results, err := r.h.b.Consumer.Ack(r.h.ctx, state.DefaultTenant, acks[0].group.name, items)
+	group := acks[0].group.name
+	if !slices.ContainsFunc(items, func(it consume.AckItem) bool { return it.Lease == "" }) {
+		group = r.sentName(acks[0].group)
+	}
+	results, err := r.h.b.Consumer.Ack(r.h.ctx, state.DefaultTenant, group, items)
 	r.must(err)
 	var ended []*task
 	for i, got := range results {

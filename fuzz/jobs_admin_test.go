@@ -112,7 +112,7 @@ func (r *jobRun) renewGroup() {
 	r.hangUp() // which would register the group again
 	_, err := shortcut.DeleteGroup(r.h.ctx, r.h.b.Admin, state.DefaultTenant, g.name, new(jobQueue), true)
 	r.must(err)
-	g.paused, g.limit, g.keyLimit = false, 0, 0
+	g.paused, g.limit, g.keyLimit, r.hasHeir = false, 0, 0, false
 	r.beginAt(g, 0)
 	for _, t := range g.tasks {
 		t.life.reopen()

@@ -33,7 +33,7 @@ func (r *jobRun) pop() {
 		return
 	case n < 9 && r.receives && g.name == state.QueueMode:
 		req.Receive = &consume.Receive{}
-	case n == 11 && !g.filtered:
+	case n == 11 && !g.filtered && !r.onlyWorkers:
 		req.Discovery, req.Namespace = true, jobQueue
 	}
 	r.popWith(g, req)
@@ -51,7 +51,8 @@ func (r *jobRun) popAndHangUp(g *jobGroup, req consume.PopRequest) {
 
 // sendPop checks that each job of the response was ready.
 func (r *jobRun) sendPop(g *jobGroup, req *consume.PopRequest) (res *consume.PopResult, got []*task) {
-	req.Tenant, req.Queue, req.Group, req.Mode = state.DefaultTenant, jobQueue, g.name, "all"
+	req.Tenant, req.Queue, req.Group, req.Mode = state.DefaultTenant, jobQueue, r.sentName(g), "all"
+	req.AsWorker = r.onlyWorkers
 	if g.filtered {
 		req.Where = "data.matches = true"
 	}
@@ -63,6 +64,8 @@ func (r *jobRun) sendPop(g *jobGroup, req *consume.PopRequest) (res *consume.Pop
 		req.Receive != nil, req.Discovery, req.Where)
 	res, err := r.h.b.Consumer.Pop(r.h.ctx, *req)
 	r.must(err)
+	r.require(res.Group == g.name, "J12: the pop was one of %s", res.Group)
+	r.hasHeir = g.name == heirName
 	r.verifyLetters()
 	for _, m := range res.Messages {
 		t := r.find(g.name, m.Partition, m.Offset)

@@ -32,6 +32,9 @@ type jobRun struct {
 	handed     []jobDelivery // all so far
 	poll       *jobPoll
 	trace      []string
+
+	onlyWorkers bool // see takeOver
+	hasHeir     bool // the broker knows that workers without a group mean the named one
 }
 
 // TestJobsFollowTheirRules prints the commands of a seed on which broker and model disagree.
@@ -99,7 +102,7 @@ const maxJobCommands = 600
 
 func runJobs(seed uint64, length int, follows, erasing bool, mislead func(*jobModel)) error {
 	r := &jobRun{Rand: rand.New(rand.NewPCG(seed, 1)), partitions: map[string]queend.ID{}}
-	r.archive = newArchive()
+	r.archive, r.onlyWorkers = newArchive(), seed%5 == 4
 	s := newSetup(r.Rand)
 	s.Jobs, s.Erases = follows, erasing
 	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0, seed%20 == 0
@@ -143,6 +146,9 @@ func (r *jobRun) commands() []func() {
 	}
 	if r.h.Erases {
 		all = append(all, r.erase)
+	}
+	if r.onlyWorkers {
+		all = append(all, r.takeOver)
 	}
 	if r.switches {
 		all = append(all, r.switchOver, r.switchOver, r.switchOver)
@@ -203,6 +209,9 @@ func (r *jobRun) create() {
 		lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
 		switches: r.oneIn(3), limits: r.oneIn(2), receives: r.oneIn(2), priorities: r.oneIn(2),
 	}
+	if r.onlyWorkers {
+		r.receives, r.switches = false, false
+	}
 	if r.h.Jobs {
 		r.follows, r.keepResults = true, r.number(0, 5, 60, 3600)
 	}
@@ -238,6 +247,9 @@ func (r *jobRun) create() {
 		r.makeParallel()
 	}
 	r.groups = []*jobGroup{{name: state.QueueMode}, {name: "a", filtered: r.oneIn(2)}, {name: "b"}}[:1+r.IntN(3)]
+	if r.onlyWorkers {
+		r.groups = r.groups[:1]
+	}
 	for _, g := range r.groups {
 		r.popWith(g, consume.PopRequest{Batch: 1})
 	}

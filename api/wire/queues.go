@@ -70,4 +70,5 @@ type Imported struct {
 	Known       int   `json:"known"`
 	Missed      int64 `json:"missed,omitempty"` // messages ahead of the new cursors that retention had removed already
 	FlowKeys    int   `json:"flowKeys,omitempty"`
+	TookOver    bool  `json:"tookOver,omitempty"` // the group has taken the place of the default group
 }

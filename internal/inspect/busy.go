@@ -7,7 +7,7 @@ import (
 	"queend/internal/state"
 )
 
-// Reader names a group on a queue. An empty Group is the default one.
+// Reader names a group on a queue. An empty Group is the default one, or its heir.
 type Reader struct{ Queue, Group string }
 
 // Busy returns the queues in which a reader has a job that runs or could start, or has not popped yet. If it returns
@@ -38,7 +38,7 @@ func (svc *Service) isBusy(ctx context.Context, tenant queend.ID, r Reader) (bus
 	var g *state.Group
 	svc.engine.Locked(func() {
 		if q := svc.state.Queue(tenant, r.Queue); q != nil {
-			g = q.Groups[state.OrQueueMode(r.Group)]
+			g = q.GroupOrHeir(state.OrQueueMode(r.Group))
 		}
 		busy = g == nil || !g.Popped
 	})

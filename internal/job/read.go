@@ -62,6 +62,11 @@ func (r *reader) plan(step func() error) error {
 			refused = engine.NoSuchQueue(r.scope.Queue)
 			return true
 		}
+		if r.queue != nil && r.scope.Group == state.QueueMode {
+			if g := r.queue.GroupOrHeir(state.QueueMode); g != nil { // J12
+				r.scope.Group = g.Name
+			}
+		}
 		refused = step()
 		return r.Ready
 	}, r.load)

@@ -150,6 +150,9 @@ func (v *GroupSet) apply(s *State, _ int64) {
 		s.Groups[v.ID] = g
 		q.Groups[v.Name], q.someGroup = g, g
 	}
+	if g.Name != v.Name { // a checkpoint after a GroupRenamed
+		g.setName(v.Name)
+	}
 	s.touchGroup(g)
 	if g.Popped || v.Popped {
 		q.unsettleAll()
@@ -178,6 +181,9 @@ func (s *State) dropGroup(g *Group) {
 	if g.Queue.Groups[g.Name] == g {
 		delete(g.Queue.Groups, g.Name)
 		g.Queue.someGroup = nil
+	}
+	if g.Queue.Heir == g {
+		g.Queue.Heir = nil
 	}
 	if g.Popped && !g.Queue.HasActiveGroup() {
 		g.Queue.unsettleAll()

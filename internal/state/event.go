@@ -71,6 +71,8 @@ const (
 	kindFirstOffsetSet
 	kindHashedTimerSet
 	kindEndsRecorded
+	kindReadersSet
+	kindGroupRenamed
 )
 
 // firstNewKind is the first kind of the latest data format.
@@ -132,6 +134,8 @@ var eventKinds = [...]struct {
 	kindFirstOffsetSet: {"firstOffsetSet", func() Event { return new(FirstOffsetSet) }},
 	kindHashedTimerSet: {"hashedTimerSet", func() Event { return &TimerSet{Timer{JobHash: 1}} }}, // see decode
 	kindEndsRecorded:   {"endsRecorded", func() Event { return new(EndsRecorded) }},
+	kindReadersSet:     {"readersSet", func() Event { return new(ReadersSet) }},
+	kindGroupRenamed:   {"groupRenamed", func() Event { return new(GroupRenamed) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -158,7 +158,11 @@ func format6Events() []Event {
 }
 
 func format7Events() []Event {
-	return []Event{&FirstOffsetSet{Partition: 2, First: 139}}
+	return []Event{
+		&FirstOffsetSet{Partition: 2, First: 139},
+		&ReadersSet{3, Readers{Unnamed: true, OthersUntil: 150}},
+		&GroupRenamed{ID: 3, Name: "h"},
+	}
 }
 
 var coldRun = index.Run{File: objectBit | 98, First: 104, Last: 106, PayloadFrom: 105, Pos: 107, Size: 108, Bytes: 109, LastTime: 110}

@@ -75,7 +75,8 @@ func (s *State) adoptPartition(p *Partition) error {
 }
 
 func (p *Partition) sameIdentity(other *Partition) bool {
-	return p.UUID == other.UUID && p.Name == other.Name && p.Queue == other.Queue && p.Listed == other.Listed
+	sameKind := p.Queue == other.Queue && p.Listed == other.Listed
+	return p.UUID == other.UUID && sameKind && p.Queue.allowsNames(other.Name, p.Name)
 }
 
 // decodeRuns uses the memory of buf if that is enough.

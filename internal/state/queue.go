@@ -33,6 +33,7 @@ type Queue struct {
 	PriorityPartitions  int            // how many of them have a name from JobPartition with a priority
 	Groups              map[string]*Group
 	someGroup           *Group           // one of them, or nil
+	Heir                *Group           // the named group that workers without a group read (J12), or nil
 	Flows               map[string]*Flow // by the name of the group
 	DeadLetterPartition *Partition       // nil until the first dead letter
 	DeadLetters         DeadLetterList
@@ -97,8 +98,9 @@ type Group struct {
 	// PausedUntil is the end of the last pause (see Paused). It is 0 only if there never was one.
 	PausedUntil int64
 	Filter      *where.Filter // nil if it receives every message
-	epoch       uint32        // see dirtyTracker
-	Local       any           // the delivery state; not logged
+	Readers     Readers
+	epoch       uint32 // see dirtyTracker
+	Local       any    // the delivery state; not logged
 
 	Finished GroupSums                   // see Queue.WalkBusy
 	withJobs map[queend.PartitionID]bool // includes every partition in which it has open jobs

@@ -36,6 +36,9 @@ func (g *Group) snapshot(e *codec.Encoder) {
 	if g.Filter != nil {
 		e.Entry((&GroupFiltered{ID: g.ID, Filter: g.Filter}).encode)
 	}
+	if g.Readers != (Readers{}) {
+		e.Entry((&ReadersSet{g.ID, g.Readers}).encode)
+	}
 }
 
 func (l *Label) snapshot(e *codec.Encoder) {

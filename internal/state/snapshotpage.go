@@ -93,7 +93,7 @@ func (s *State) loadPage(d *codec.Decoder) error {
 			t.count++
 			t.packed++
 		default:
-			if oldQueue, oldName := old.identity(id); oldQueue != queue || oldName != name {
+			if oldQueue, oldName := old.identity(id); oldQueue != queue || !q.allowsNames(oldName, name) {
 				return errRenamed(id, name, oldName)
 			}
 		}

@@ -80,6 +80,7 @@ func (r *rig) startBroker() *harness.Broker {
 // driver is a process with a client.
 type driver struct {
 	*rig
+	group    string
 	commands chan command
 	answers  chan answer
 	kill     func()
@@ -92,7 +93,7 @@ type job struct {
 }
 
 func (r *rig) startDriver() *driver {
-	d := &driver{rig: r, commands: make(chan command), answers: make(chan answer, 1)}
+	d := &driver{rig: r, group: group, commands: make(chan command), answers: make(chan answer, 1)}
 	routes := http.NewServeMux()
 	routes.HandleFunc("/next", relay(func(last answer) <-chan command {
 		d.answers <- last
@@ -150,7 +151,7 @@ func receive[T any](r *rig, from <-chan T) (value T) {
 
 // begin sends a command, and end waits for its answer.
 func (d *driver) begin(c command) {
-	c.Queue, c.Group = queue, group
+	c.Queue, c.Group = queue, d.group
 	d.commands <- c
 }
 

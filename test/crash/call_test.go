@@ -35,7 +35,7 @@ type call struct {
 	Batch int       // pop
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
-	N     int64     // configure: leaseTime; advance and timers: seconds; receipts, jobs, idle and filter: a step
+	N     int64     // configure: leaseTime; advance and timers: seconds; a script: its step
 	On    bool      // spool, pause; replay: only to its group
 	Name  string    // purge: a partition; otherwise see keyedCalls
 	Of    string    // replay: id of the dead letter
@@ -130,7 +130,7 @@ type rig struct {
 
 	wrongBy atomic.Int64 // of the system clock alone
 
-	received *consume.PopResult // by the last receive of receiptScript, or pop of jobsScript
+	received *consume.PopResult // by the last receive of receiptScript, or pop of jobsScript or takeOverScript
 }
 
 const patience = 20 * time.Second
@@ -223,6 +223,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		err = r.passExpired(ctx, out)
 	case "receipts":
 		err = r.receiptStep(ctx, c.N)
+	case "takeOver":
+		err = r.takeOverStep(ctx, c.N)
 	case "idle":
 		err = r.idleStep(ctx, c.N)
 	case "erase":

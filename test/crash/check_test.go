@@ -75,6 +75,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	c.checkFilter()
 	c.checkReceipts()
 	c.checkIdle()
+	c.checkTakeOver()
 	c.checkJobs()
 	c.checkErased(dir)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -299,8 +300,8 @@ func (c *checker) drain(r reader) {
 func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		if l.Queue == priorityQueue || l.Queue == jobsQueue || l.Queue == followedQueue {
-			continue // see checkUrgentAndExpired, checkJobs and checkFollowed
+		if slices.Contains([]string{priorityQueue, jobsQueue, followedQueue, takenQueue}, l.Queue) {
+			continue // see checkUrgentAndExpired, checkJobs, checkFollowed and checkTakeOver
 		}
 		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}
 		if _, twice := c.listed[at]; twice {

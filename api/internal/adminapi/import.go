@@ -26,11 +26,13 @@ type importBody struct {
 
 	Annotations annotations `json:"annotations,omitempty" schema:"headers"`
 	Deleted     bool        `json:"deleted,omitempty"`
+	ForWorkers  bool        `json:"forWorkers,omitempty"`
+	DryRun      bool        `json:"dryRun,omitempty"`
 }
 
 var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.AnswerBody("import", importState),
-	httpx.ManyItems, httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters flowKeys"},
-	httpx.Strict)
+	httpx.ManyItems, httpx.Strict,
+	httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters flowKeys tookOver dryRun"})
 
 // importState restores the groups, dead letters, flow keys and annotations of a queue.
 func importState(ctx context.Context, r *httpx.Request, body *importBody) (*wire.Imported, error) {
@@ -41,7 +43,7 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*wire
 		return nil, httpx.ErrResponded
 	}
 	in := admin.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
-	in.Deleted = body.Deleted
+	in.Deleted, in.ForWorkers, in.DryRun = body.Deleted, body.ForWorkers, body.DryRun
 	out, err := r.Broker.Admin.Import(ctx, in)
 	if err == nil { // the filters are then of a bounded size
 		for i := range in.Groups {
@@ -53,7 +55,7 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*wire
 	}
 	return &wire.Imported{
 		Success: true, Groups: out.Groups, Cursors: out.Cursors, DeadLetters: out.Letters, Known: out.Known,
-		Missed: out.Missed, FlowKeys: len(in.FlowKeys),
+		Missed: out.Missed, FlowKeys: len(in.FlowKeys), TookOver: out.TookOver,
 	}, err
 }
 

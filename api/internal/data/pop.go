@@ -26,21 +26,24 @@ const popParams httpx.Params = "batch:integer partitions:integer wait:boolean ti
 	"conflation:boolean autopilot:boolean worker perPartition:integer where"
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
-	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset concurrency:integer")
+	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits),
+	popParams+" preset concurrency:integer asWorker:boolean")
 
 func popQueue(r *httpx.Request) {
 	pop(r, consume.PopRequest{
 		Queue: r.Param("queue"), Jobs: asksForJobs(r), Concurrent: r.Query.Int("concurrency", 1) > 1,
+		AsWorker: r.Query.Bool("asWorker", false),
 	})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
 	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits),
-	popParams+" preset")
+	popParams+" preset asWorker:boolean")
 
 func popPartition(r *httpx.Request) {
 	pop(r, consume.PopRequest{
 		Queue: r.Param("queue"), Jobs: asksForJobs(r), Pinned: true, Partition: r.Param("partition"),
+		AsWorker: r.Query.Bool("asWorker", false),
 	})
 }
 

@@ -359,6 +359,7 @@ def _pop_request(settings: Settings, count: int) -> Request:
     queue = settings.queue
     query: dict[str, object] = {"batch": count, "partitions": count, "perPartition": 1, "worker": settings.name}
     query |= {"wait": "true", "timeout": POLL_SECONDS * 1000, "leaseSeconds": settings.lease_seconds}
+    query["asWorker"] = "true"  # so that the broker keeps a job queue from getting a second group by accident
     if settings.concurrency > 1:
         query["concurrency"] = settings.concurrency
     if queue.for_jobs:

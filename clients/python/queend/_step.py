@@ -121,7 +121,6 @@ def _report(delivery: Delivery) -> None:
 def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
     lease = delivery.lease
     members: _wire.ProgressRequest = {"leaseId": lease.id, "partition": delivery.message["partition"]}
-    members["group"] = lease.queue.group or OWN_GROUP
     body = _json.with_member(_json.encode(members), "progress", progress)
     request = Request(route("jobs", lease.queue.name, delivery.transaction_id, "progress"), "cancelled", body)
     try:

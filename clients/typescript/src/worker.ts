@@ -188,7 +188,7 @@ export class Worker {
     const { concurrency, leaseSeconds, name } = this.#settings;
     const path = `/pop/queue/${encodeURIComponent(queue)}?${query({
       batch: count, partitions: count, perPartition: 1, wait: true, timeout: POLL_MS, leaseSeconds, worker: name,
-      consumerGroup: group, subscriptionMode: group && 'all', preset,
+      consumerGroup: group, subscriptionMode: group && 'all', preset, asWorker: true,
       concurrency: concurrency > 1 ? concurrency : undefined,
     })}`;
     const { signal } = this.#hangUp;

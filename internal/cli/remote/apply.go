@@ -28,7 +28,8 @@ JSON, or with - the standard input:
 
 The whole file is checked before the first change. Queues, options, groups, filters,
 policies and timers that it omits stay as they are, and no group is moved. A new group
-starts at the oldest message, unless its "start" is "new" or a time.
+starts at the oldest message, unless its "start" is "new" or a time. The first named
+group of a job queue takes over the position of the default group instead.
 
 Cron timers that the file omits are named. -prune removes those that apply has
 scheduled, from the queues that the file names, and never those of applications.

@@ -52,6 +52,9 @@ type plannedQueue struct {
 	stored  int64   // its messages
 	options options // as they will be
 	current options // as they are while its groups are created
+
+	listsDefault bool   // the file creates its default group
+	heir         string // the group that an earlier step gives the place of that
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -86,12 +89,12 @@ func (p *planner) add(exists bool, s step, send func(context.Context) error) {
 
 func (p *planner) queue(name string, want *queueSetup) error {
 	first := len(p.steps)
-	q := &plannedQueue{name: name}
+	q := &plannedQueue{name: name, listsDefault: want.createsDefaultGroup()}
 	if err := p.options(q, want); err != nil {
 		return atLine(want.line, "queue %q: %w", name, err)
 	}
 	configures := len(p.steps) > first
-	for _, group := range sortedKeys(want.Groups) {
+	for _, group := range groupOrder(q, want) {
 		g := want.Groups[group]
 		at := client.Subscription{Queue: name, Group: group}
 		if err := p.group(q, at, g); err != nil {
@@ -171,7 +174,7 @@ func (p *planner) group(q *plannedQueue, at client.Subscription, want *groupSetu
 	switch {
 	case isFalse(want.Create):
 		return nil
-	case isTrue(want.Conflation) && q.options["delivery"] == "parallel":
+	case isTrue(want.Conflation) && q.options.areForJobs():
 		return errors.New(`conflation needs an order, but the queue's delivery is "parallel"`)
 	case !exists:
 		return p.newGroup(q, at, want)
@@ -217,10 +220,15 @@ func (p *planner) newGroup(q *plannedQueue, at client.Subscription, want *groupS
 		Kind: "group", Queue: at.Queue, Group: at.Group, Line: want.line,
 		Text: text + removals, Removes: removals != "",
 	}
-	p.add(false, s, func(ctx context.Context) error {
-		return errorOf(p.Import(ctx, client.Import{Queue: at.Queue, Groups: []client.ImportedGroup{g}}))
-	})
-	return p.checkFilter(at.Queue, g.Where)
+	if err := p.checkFilter(at.Queue, g.Where); err != nil {
+		return err
+	}
+	in, takesOver, err := p.groupImport(q, g)
+	if takesOver {
+		s.Text, s.Removes = groupName(at)+": takes over the position of the default group", false
+	}
+	p.add(false, s, func(ctx context.Context) error { return errorOf(p.Import(ctx, in)) })
+	return err
 }
 
 // removalsBy returns the end of a sentence about the stored messages that a new group may expose to removal, or "".
@@ -255,15 +263,13 @@ func (p *planner) checkFilter(queue, filter string) error {
 	return err
 }
 
-func (p *planner) flow(q *plannedQueue, at client.Subscription, want *flowSetup) (err error) {
+func (p *planner) flow(q *plannedQueue, at client.Subscription, want *flowSetup) error {
 	if want == nil {
 		return nil
 	}
-	var have *flowSetup
-	if q.exists {
-		if have, err = p.readFlow(at); err != nil {
-			return err
-		}
+	have, err := p.presentFlow(q, at)
+	if err != nil {
+		return err
 	}
 	exists := have != nil
 	if !exists {

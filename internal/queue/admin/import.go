@@ -33,6 +33,10 @@ type Import struct {
 	// Deleted says that the groups are those from before the queue was deleted. One that has registered anew without a
 	// filter then gets its old one, and one with a filter keeps that.
 	Deleted bool
+
+	// ForWorkers says that the import declares one group for the workers of a queue, and has nothing else (J12).
+	ForWorkers bool
+	DryRun     bool // nothing is changed
 }
 
 // ImportFlowKey has the effect of OverrideKey if it has an Override, and of PauseKey if it is Paused.
@@ -87,6 +91,8 @@ type Imported struct {
 	Groups, Cursors, Letters, Known int
 
 	Missed int64 // messages that the new cursors had yet to read, but retention had removed
+
+	TookOver bool // the group has taken the place of the default group
 }
 
 // Import atomically creates groups, cursors, dead letters and missing partitions. Existing
@@ -129,7 +135,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 			if p.unready {
 				return false
 			}
-			if err == nil {
+			if err == nil && !in.DryRun {
 				lsn = svc.engine.Commit(p.rec)
 			}
 		}
@@ -184,6 +190,9 @@ func (svc *Service) encryptLetters(in *Import) [][]byte {
 
 // check rejects overlong names and ids, completes the import, and returns the bytes to charge to the write budget.
 func (in *Import) check(svc *Service) (size int64, err error) {
+	if in.ForWorkers && !in.isOneGroup() {
+		return 0, engine.Refuse(engine.CodeBadRequest, "forWorkers needs one group without cursors, and nothing else")
+	}
 	for i := range in.Groups {
 		g := &in.Groups[i]
 		g.Name = state.OrQueueMode(g.Name)
@@ -220,6 +229,13 @@ func (in *Import) check(svc *Service) (size int64, err error) {
 	return size, nil
 }
 
+func (in *Import) isOneGroup() bool {
+	if len(in.Groups) != 1 || in.Annotations != nil {
+		return false
+	}
+	return len(in.Groups[0].Cursors)+len(in.Letters)+len(in.FlowKeys) == 0
+}
+
 // importPlan builds the record of an import.
 type importPlan struct {
 	cursorPlan
@@ -232,8 +248,12 @@ type importPlan struct {
 }
 
 func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byte) (Imported, error) {
+	planGroup := p.group
+	if in.ForWorkers {
+		planGroup = p.groupForWorkers
+	}
 	for i := range in.Groups {
-		if err := p.group(&in.Groups[i], filters[i]); err != nil {
+		if err := planGroup(&in.Groups[i], filters[i]); err != nil {
 			return p.out, err
 		}
 	}
@@ -273,18 +293,41 @@ func (p *importPlan) partition(name string) *state.Partition {
 	return p.partitions[name]
 }
 
-func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
-	g := p.queue.Groups[in.Name]
-	var err error
+// groupForWorkers plans a group that must not become the second of a job queue by accident (J12).
+func (p *importPlan) groupForWorkers(in *ImportGroup, filter *where.Filter) error {
+	known := p.queue.Groups[in.Name]
+	if known != nil && known.Popped {
+		return p.group(in, filter)
+	}
+	heir, err := p.svc.engine.DeclareGroup(p.rec, p.queue, in.Name, filter != nil || in.Conflation)
+	if heir != nil || err != nil {
+		p.out.TookOver = heir != nil
+		return err
+	}
+	g, err := p.activate(in, filter)
+	if err == nil && filter == nil {
+		p.svc.engine.NoteFirstGroup(p.rec, g)
+	}
+	return err
+}
+
+// activate plans the registration of a group, with its filter.
+func (p *importPlan) activate(in *ImportGroup, filter *where.Filter) (g *state.Group, err error) {
+	g = p.queue.Groups[in.Name]
 	if g == nil {
 		g, err = p.register(in)
 	} else if !g.Popped {
 		err = p.svc.engine.Memory.AddGroupSet(p.rec, g.Activation())
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := p.filter(g.ID, in, filter); err != nil {
+	return g, p.filter(g.ID, in, filter)
+}
+
+func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
+	g, err := p.activate(in, filter)
+	if err != nil {
 		return err
 	}
 	for i, c := range in.Cursors {

@@ -263,7 +263,7 @@ func itemRefusal(it *AckItem) string {
 // settleLease checks the lease ("" for none) of items on one partition, and settles them (R20,
 // R33, R34, A7).
 func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries []ackEntry) []AckResult {
-	target, found := a.target(p, group)
+	target, found := a.target(p, a.groupOfLease(p.Queue, group, lease))
 	if !found {
 		return refuseAll(len(entries), errNoConsumer)
 	}

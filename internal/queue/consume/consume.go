@@ -91,6 +91,7 @@ type PopRequest struct {
 	Autopilot    bool
 	Jobs         bool // a queue that does not exist is created with the preset for jobs
 	Concurrent   bool // the worker expects to run several messages at once
+	AsWorker     bool // it is from a worker of our clients, which gives a job queue no second group by accident (J12)
 	Caller       delivery.Caller
 	Receive      *Receive // nil for an ordinary pop
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
@@ -101,6 +102,8 @@ type PopRequest struct {
 
 	// Context, if set, has the values for a pop that never blocks, and so is given no other context.
 	Context context.Context
+
+	unnamed bool // AsWorker, and Group was "" before the pop has chosen one
 }
 
 // EmptyReason says why a pop has no messages (A8).

@@ -109,6 +109,9 @@ func (p *popPlan) await() error {
 
 // newPopPlan fills in the request's defaults and validates it.
 func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, error) {
+	if req.AsWorker && req.Group == "" {
+		req.unnamed = true
+	}
 	req.Group = state.OrQueueMode(req.Group)
 	if req.Pinned && req.Partition == "" {
 		req.Partition = state.DefaultPartition
@@ -307,20 +310,26 @@ func (p *popPlan) take() step {
 }
 
 // resolve finds or registers the pop's group or label, and finds its pinned partition. Any of them
-// may have been deleted while the pop was parked.
+// may have been deleted or renamed while the pop was parked.
 func (p *popPlan) resolve() (err error) {
 	svc := p.svc
 	if p.req.Discovery {
 		p.label, err = svc.registerLabel(p.req)
 		return err
 	}
-	if p.group == nil || svc.state.Groups[p.group.ID] != p.group {
+	if p.req.unnamed {
+		if err := p.chooseGroup(); err != nil {
+			return err
+		}
+	}
+	if p.group == nil || svc.state.Groups[p.group.ID] != p.group || p.group.Name != p.req.Group {
 		if p.group, err = svc.register(p.req, p.filter); err != nil {
 			return err
 		}
 	} else if err := checkFilter(p.req, p.filter, p.group.Queue, p.group); err != nil {
 		return err // the filter has been replaced (G4)
 	}
+	p.noteReader()
 	if p.req.Pinned {
 		p.pinned = svc.state.AppendPinned(p.pinned[:0], p.group.Queue, p.req.Partition)
 	}

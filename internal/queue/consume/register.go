@@ -38,6 +38,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 		svc.makeFilterExact(g, filter)
 		return g, nil
 	}
+	if heir, err := svc.takeOver(r, q, filter != nil || r.Conflation); heir != nil || err != nil {
+		return heir, err
+	}
 	if err := svc.checkMemory(r, q); err != nil {
 		return nil, err
 	}

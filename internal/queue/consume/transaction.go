@@ -258,7 +258,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 			results[i].Error = problem
 			continue
 		}
-		target, known := x.target(p, state.OrQueueMode(x.ops[i].Group))
+		target, known := x.target(p, x.groupOfLease(p.Queue, state.OrQueueMode(x.ops[i].Group), it.Lease))
 		if !known {
 			results[i].Error = errNoConsumer
 			continue

@@ -79,9 +79,13 @@ func (d *Dispatcher) followOptions(g *state.Group) {
 
 // FlowChanged applies a new or replaced policy to the next claim (FL15).
 func (d *Dispatcher) FlowChanged(f *state.Flow) {
-	if !d.flows[f] {
-		f.Local, d.flows[f] = &Policy{Buckets: FullBuckets(), applied: f.Policy}, true
+	switch {
+	case f.Local == nil:
+		f.Local = &Policy{Buckets: FullBuckets(), applied: f.Policy}
+	case !d.flows[f]: // its group was renamed, and must not get a second burst
+		OfFlow(f).Buckets.ForgetKeys(f.Policy.Rate.OrNil(), d.engine.Now())
 	}
+	d.flows[f] = true
 	now, buckets := d.engine.Now(), &OfFlow(f).Buckets
 	buckets.PolicyChanged(OfFlow(f).applied, f.Policy, now)
 	OfFlow(f).applied = f.Policy
