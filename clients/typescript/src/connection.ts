@@ -42,6 +42,8 @@ export interface Request extends Expected {
   /** Is called before each attempt. */
   onSend?: () => void;
   onRetry?: (cause: Error) => void;
+  /** Gets the body of each response, and is awaited. */
+  beforeDecode?: (text: string) => Promise<void> | undefined;
   /** A code of a temporary refusal that the caller wants to handle, if the request certainly had no effect. */
   handles?: string;
 }
@@ -157,6 +159,7 @@ export class Connection {
     const response = await member.exchange(request, token?.trim(), silenceMs);
     if ('cause' in response) return response;
     for (const warning of response.warnings) this.warn(warning);
+    if (request.beforeDecode) await request.beforeDecode(response.text);
     return read(response, request, (text) => this.#json.parse(text));
   }
 }

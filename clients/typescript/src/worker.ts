@@ -83,6 +83,7 @@ export class Worker {
   readonly #abandon = new AbortController();
   readonly #running = new Map<Delivery, Running>();
   readonly #finished: Finished[] = [];
+  #batchSize = 0; // this many of the first finished jobs have given up their places, and are acked next
   #isStopping = false;
   #fault?: Error;
   #taken = 0; // places
@@ -343,19 +344,28 @@ export class Worker {
   }
 
   // One request is open at a time, and the jobs that finish meanwhile go together in the next. The pop for their
-  // places is sent first, so that the broker serves it while this process encodes and sends the acks.
+  // places is sent first, so that the broker serves it while this process decodes the last response and encodes the
+  // acks. Acks that followed it more closely would join its commit, and so delay its jobs.
   async #sendAcks(): Promise<void> {
     await nextTurn(); // for the other jobs that finish in this turn of the event loop
     while (this.#finished.length > 0) {
-      const finished = this.#finished.splice(0);
-      this.#free(finished.length);
-      await nextTurn();
+      await this.#closeBatch();
+      const finished = this.#finished.splice(0, this.#batchSize);
+      this.#batchSize = 0;
       // A job that these acks free would stay leased if it went to a pop that is just hanging up.
       if (this.#isStopping) await Promise.allSettled([this.#popping]);
-      for (const refused of await this.#acks.send(finished)) this.#awaitRoom(refused);
+      for (const refused of await this.#acks.send(finished, this.#closeBatch)) this.#awaitRoom(refused);
     }
     this.#acking = undefined;
   }
+
+  /** Chooses the jobs for the next request unless that is done, frees their places, and lets the pop for those go. */
+  readonly #closeBatch = async () => {
+    if (this.#batchSize > 0 || this.#finished.length === 0) return;
+    this.#batchSize = this.#finished.length;
+    this.#free(this.#batchSize);
+    await nextTurn();
+  };
 
   /** Lets a result wait for room on the disk. It takes a place meanwhile, which bounds the memory of such results. */
   #awaitRoom(finished: Finished): void {

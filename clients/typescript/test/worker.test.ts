@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { test, type TestContext } from 'node:test';
@@ -400,4 +401,33 @@ test('a Map whose keys JSON cannot keep is left out, after its promises have run
   for (const index of keys.keys()) results.push([await (await queue.push(index)).result(), ended]);
   assert.deepEqual(results, [[undefined, 2], [undefined, 3], [undefined, 5], [{ 1: true, b: true }, 7]]);
   assert.deepEqual(errors.map(({ name }) => name), Array(3).fill('ResultLeftOut'));
+});
+
+test('a job whose id needs escapes in JSON is completed', async (t) => {
+  const { queend, working, errors } = await start(t);
+  const queue = queend.jobs('q');
+  const handle = await queue.push(1, { id: 'a"b\\é' });
+  queue.work(() => {}, working);
+  await handle.result();
+  assert.deepEqual(errors, []);
+});
+
+test("finished jobs keep their places until the broker, not a proxy, answers the last acks", async (t) => {
+  const rig = await start(t);
+  const queue = rig.queend.jobs('q');
+  const handles = await queue.pushMany([...Array(20).keys()].map((data) => ({ data })));
+  const held: ServerResponse[] = [];
+  rig.intercept = (path, _, response) => path.endsWith('/ack/batch') && held.length < 2 && held.push(response);
+  let runs = 0;
+  const worker = queue.work(() => void runs++, { ...rig.working, concurrency: 4 });
+  await eventually(() => held.length === 1 && runs >= 8);
+  held[0]!.end('<html>');
+  await eventually(() => held.length === 2);
+  await sleep(100);
+  assert.equal(runs, 8);
+  held[1]!.end('<html>');
+  await Promise.all(handles.map((handle) => handle.result()));
+  await worker.stop();
+  assert.equal(runs, 20);
+  assert.deepEqual(rig.errors, []);
 });
