@@ -83,7 +83,7 @@ func TestR94_AShorterPartitionDoesNotLowerTheFirstOffset(t *testing.T) {
 	assert.Equal(t, r.b.Engine.State.Rows.Len(), 0)
 }
 
-// populateFormat7 stores a partition that does not begin at offset 0, and a protection.
+// populateFormat7 stores a partition that does not begin at offset 0, a protection, and the ends of jobs.
 func (r *rig) populateFormat7(stage string) {
 	queue := "continued-" + stage
 	r.settings(queue, "partitionIdleSeconds=777")
@@ -95,4 +95,5 @@ func (r *rig) populateFormat7(stage string) {
 	r.pushTo(queue, "p", "a")
 	r.b.Engine.Config.Protections = []engine.Protection{{Name: "JWT_ENABLED", On: true}}
 	r.b.recordProtections()
+	r.populateEnds("ends-" + stage)
 }

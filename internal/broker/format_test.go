@@ -442,7 +442,8 @@ func opensWhole(t *testing.T, path string) {
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
 	six := count(`queue "exact-`)
 	two, five = two-six, five-six // populateFormat6 leaves a reservation and an error too
-	pushed, failed := 19+4*two+2*four+14*five+21*six+count(`queue "continued-`), 4+2*two+2*five+6*six
+	seven := count(`queue "continued-`)
+	pushed, failed := 19+4*two+2*four+14*five+21*six+7*seven, 4+2*two+2*five+6*six+2*seven
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}

@@ -160,6 +160,10 @@ func format6Events() []Event {
 func format7Events() []Event {
 	return []Event{
 		&FirstOffsetSet{Partition: 2, First: 139},
+		&EndsRecorded{Since: 151},
+		&TimerSet{Timer{Key: Key{Space: "q", Name: "k"}, Due: 152, Named: true, Body: Address{2, 153}, JobHash: 154}},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Committed: 157, Completed: OffsetRange{155, 156}}},
+		&QueueSet{ID: 1, Name: "q", Options: Options{OnFailure: "failures"}},
 		&ReadersSet{3, Readers{Unnamed: true, OthersUntil: 150}},
 		&GroupRenamed{ID: 3, Name: "h"},
 	}

@@ -3,9 +3,12 @@ package jobapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"math"
 	"slices"
 
 	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
 	"queend/api/wire"
 	"queend/internal/job"
 )
@@ -38,7 +41,30 @@ func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (
 type logRequest struct {
 	jobSelector
 	LeaseID string   `json:"leaseId" body:"required"`
-	Lines   []string `json:"lines" body:"required"`
+	Lines   logLines `json:"lines" body:"required"`
+}
+
+// logLines is an array of texts.
+type logLines []string
+
+var errLines = errors.New("lines must be an array of strings")
+
+// Decode keeps only as many as a log can take. It mends what is not Unicode, because no line may fail its job.
+func (lines *logLines) Decode(f httpx.Field) error {
+	if f.Value.Kind != jsonscan.Array {
+		return errLines
+	}
+	size := 0
+	return httpx.ReadArray(new(f.Value.Scanner()), math.MaxInt, nil, func(_ int, v jsonscan.Value) error {
+		var line string
+		if v.Kind != jsonscan.String || size <= job.MaxLogBytes && json.Unmarshal(v.Raw, &line) != nil {
+			return errLines
+		}
+		if size += len(line) + 1; size <= job.MaxLogBytes {
+			*lines = append(*lines, line)
+		}
+		return nil
+	})
 }
 
 type logStored struct {

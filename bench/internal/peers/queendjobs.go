@@ -50,7 +50,8 @@ func PushItems(ctx context.Context, c *client.Caller, queue string, n int, field
 		body = append(fields(append(body, `{"queue":"`+queue+`",`...), i), "},"...)
 	}
 	status, answer, err := c.Call(ctx, "POST", "/api/v1/push", append(body[:len(body)-1], "]}"...))
-	if err == nil && bytes.Count(answer, []byte(`"status":"queued"`)) != n {
+	stored := bytes.Count(answer, []byte(`"status":"queued"`)) + bytes.Count(answer, []byte(`"status":"scheduled"`))
+	if err == nil && stored != n {
 		err = fmt.Errorf("a push of %d was answered %d: %.300s", n, status, answer)
 	}
 	return err

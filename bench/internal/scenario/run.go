@@ -41,6 +41,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"jobscale": runJobScale,
 
 	"jobresults": runJobResults,
+	"joblookups": runJobLookUps,
 
 	"sustained": runSustained,
 	"orders":    runOrders,

@@ -3,6 +3,7 @@ package consume
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"queend"
 	"queend/internal/engine"
@@ -135,7 +136,7 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, nil
 	}
 	p := x.svc.producer.NewPushPlan(x.rec, x.lookup, x.tenant, x.producer)
-	p.Size, p.Envelopes = x.pushes, x.payloads
+	p.Size, p.Envelopes, p.Ends = x.pushes, x.payloads, x.ends
 	if reason == "" {
 		reason, text = x.planPushes(p)
 	}
@@ -299,6 +300,19 @@ func (x *transaction) fence(target *ackTarget, lease string) (refusal string, ow
 		return errLeaseRequired, false
 	}
 	return "", false
+}
+
+// ends reports whether the acks end a message for the only active group of its queue.
+func (x *transaction) ends(at state.Address) bool {
+	return slices.ContainsFunc(x.order, func(target *ackTarget) bool {
+		if target.Partition.ID != at.Partition || len(slices.Collect(target.Partition.Queue.ActiveGroups)) > 1 {
+			return false
+		}
+		if target.cursor.Parallel(target.Partition) {
+			return target.job(at.Offset).Done
+		}
+		return target.cursor.IsDone(at.Offset)
+	})
 }
 
 // planPushes plans every push. An id that is already in the dedup window rolls everything back,
