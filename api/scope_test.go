@@ -277,3 +277,14 @@ func TestTheFastPathKeepsEachRequestToItsOwnQueues(t *testing.T) {
 	f(limited, "GET", "/pop?namespace=shared&consumerGroup=new&subscriptionMode=all&partitions=64", "", 200, `"queue":"mine.q"`, `"partitionsClaimed":1`)
 	f(h.bearer(), "POST", "/push", push, 201)
 }
+
+func TestNoticesOfFailuresGoOnlyToAQueueOfTheTokenJ13(t *testing.T) {
+	h := newTeams(t)
+	for target, refused := range map[string]bool{"mine.failures": false, "other.q": true} {
+		body := `{"queue":"mine.q","options":{"onFailure":"` + target + `"}}`
+		got := h.do("POST", "/api/v1/configure", body, "Authorization", h.bearer("mine.*"))
+		if isOutOfScope(got) != refused || (got.status == 200) == refused {
+			t.Errorf("%s: %d %s", target, got.status, got.body)
+		}
+	}
+}

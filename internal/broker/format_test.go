@@ -443,7 +443,7 @@ func opensWhole(t *testing.T, path string) {
 	six := count(`queue "exact-`)
 	two, five = two-six, five-six // populateFormat6 leaves a reservation and an error too
 	seven := count(`queue "continued-`)
-	pushed, failed := 19+4*two+2*four+14*five+21*six+7*seven, 4+2*two+2*five+6*six+2*seven
+	pushed, failed := 19+4*two+2*four+14*five+21*six+8*seven, 4+2*two+2*five+6*six+2*seven
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}

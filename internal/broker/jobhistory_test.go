@@ -12,6 +12,7 @@ import (
 	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/erase"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -144,4 +145,33 @@ func TestJ13_NoticesCannotGoInACircle(t *testing.T) {
 		assert.ErrorContains(t, r.reportFailuresTo("c", target), `leads back to queue "c"`)
 	}
 	assert.ErrorContains(t, r.reportFailuresTo("c", strings.Repeat("x", 400)), "at most 375 bytes")
+}
+
+func TestJ10_AnErasureRemovesTheHistory(t *testing.T) {
+	r := newPoolRig(t)
+	r.pushTo("q", "ann/~", "a")
+	held := r.pop(1)
+	held.log("a", secretOf("ann", "line"))
+	held.ack("a=failed:" + secretOf("ann", "error"))
+	r.pop(1).ack("a=completed")
+	r.flushed()
+	assert.Assert(t, len(r.filesWith(secretOf("ann", "line"))) > 0)
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "ann/"}).ID)
+	assert.Assert(t, r.filesWith("secret-of-ann") == nil)
+	assert.DeepEqual(t, r.history("a"), []string{"1 failed", "2 completed"})
+}
+
+func TestJ10_TheHistoryAndTheNoticesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
+	r := newRig(t, withKey(1))
+	r.settings("q", "delivery=parallel", "encryptionEnabled=true")
+	r.must(r.reportFailuresTo("q", "failures"))
+	r.pushTo("q", "", "a")
+	held := r.pop(1)
+	held.log("a", "secret-line")
+	held.ack("a=dlq:secret-error")
+	r.fireAfter(state.Second)
+	r.flushed()
+	assert.Assert(t, r.filesWith("secret-") == nil)
+	assert.DeepEqual(t, r.history("a"), []string{"1 failed secret-error secret-line"})
+	assert.Assert(t, strings.Contains(r.notices()[0], `"error":"secret-error"`))
 }

@@ -111,8 +111,9 @@ func (x *cyclePlan) ackTarget() (*ackTarget, error) {
 	}
 	target := &ackTarget{
 		GroupPartition: delivery.GroupPartition{Partition: x.source, Group: g},
-		cursor:         &state.Cursor{Group: g.ID, Committed: queend.NoOffset},
+		before:         &state.Cursor{Group: g.ID, Committed: queend.NoOffset},
 	}
+	target.cursor = new(*target.before) // it is stored even if it does not move
 	a.order = append(a.order, target)
 	return target, nil
 }

@@ -101,7 +101,11 @@ func (svc *Service) checkDelayed(tenant queend.ID, it *PushItem, now int64) erro
 	if err := svc.CheckHorizon(svc.Remaining(it.delay(), now)); err != nil {
 		return err
 	}
-	if err := svc.checkPayload("a message with a delay or with replace", len(it.Payload), it.Headers); err != nil {
+	subject := "a message with a delay"
+	if it.Delay == nil {
+		subject = "a message with replace"
+	}
+	if err := svc.checkPayload(subject, len(it.Payload), it.Headers); err != nil {
 		return err
 	}
 	return cmp.Or(svc.checkReplace(tenant, it), svc.CheckScheduling())

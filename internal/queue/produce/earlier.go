@@ -85,7 +85,9 @@ func (p *PushPlan) checkID(tg *target, item *plannedItem, out *pushOutcome) (sto
 	hasRecords := jobs.names != nil || len(jobs.links) > 0 || tg.hasDeadLetters()
 	switch {
 	case p.lookup == nil: // a copy of a message, whose plan cannot read
-		item.earlier = &earlier{renames: hasRecords}
+		if hasRecords {
+			item.earlier = &earlier{renames: true}
+		}
 		return false, true
 	case hasRecords, item.Replace, item.follows:
 	case !jobs.unique || item.unchecked:
@@ -93,9 +95,11 @@ func (p *PushPlan) checkID(tg *target, item *plannedItem, out *pushOutcome) (sto
 	case !jobs.hasTimers && len(jobs.planned) == 0 && !p.mayBeInOldBacklog(tg, item.txn):
 		return false, true
 	}
-	x := earlierSearch{p, tg, item, jobs, state.JobHome(tg.name), outcome.ReaderOf(p.svc.state, p.lookup, p.rec.Timestamp)}
+	x := &p.search
+	*x = earlierSearch{plan: p, target: tg, item: *item, jobs: jobs, home: state.JobHome(tg.name)}
+	x.Reader = outcome.ReaderOf(p.svc.state, p.lookup, p.rec.Timestamp)
 	stop = x.run(out)
-	p.refused = cmp.Or(p.refused, x.Err)
+	item.earlier, p.refused = x.item.earlier, cmp.Or(p.refused, x.Err)
 	return stop, x.Ready
 }
 
@@ -164,7 +168,7 @@ func (p *PushPlan) mayBeInOldBacklog(tg *target, txn []byte) bool {
 type earlierSearch struct {
 	plan   *PushPlan
 	target *target
-	item   *plannedItem
+	item   plannedItem // a copy, or every item would be allocated
 	jobs   *queueJobs
 	home   string
 	outcome.Reader
@@ -172,7 +176,7 @@ type earlierSearch struct {
 
 // run sets plannedItem.earlier, or else reports that the outcome is final.
 func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
-	it, found := x.item, earlier{}
+	it, found := &x.item, earlier{}
 	replay, wasReplayed := x.FindReplay(x.jobs.links, x.home, it.txn)
 	hasName := x.jobs.names != nil && x.HasName(x.jobs.names, x.home, it.txn)
 	found.renames = hasName || wasReplayed || x.hasDeadLetter()
@@ -258,7 +262,7 @@ func (x *earlierSearch) planned() plannedJob {
 		if tg == nil {
 			continue
 		}
-		if i, found := tg.repeated(x.item); found {
+		if i, found := tg.repeated(&x.item); found {
 			return plannedJob{target: tg, index: i}
 		}
 	}

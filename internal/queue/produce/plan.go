@@ -33,8 +33,9 @@ type PushPlan struct {
 	Size        int       // the expected number of items
 	Envelopes   Envelopes // see EncryptAhead
 	// Ends, if set, reports whether the record ends a message for all groups, whose id is then free (J11).
-	Ends  func(state.Address) bool
-	texts []byte // buffer for transaction ids made from message ids
+	Ends   func(state.Address) bool
+	search earlierSearch // memory for that of each item
+	texts  []byte        // buffer for transaction ids made from message ids
 }
 
 // plannedQueue is a destination queue. Either it exists (live), or the push creates it.
