@@ -304,7 +304,9 @@ var routeCases = map[string]routeCase{
 		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","lines":["a"]}`, unaudited: "traffic",
 		doc: operation{id: "jobLog"},
 	},
-	"GET /api/v1/jobs":                     {level: "RO", scope: hidesOther, query: "id=leased", doc: operation{id: "findJobs"}},
+	"GET /api/v1/jobs": {
+		level: "RO", scope: hidesOther, query: "id=leased", doc: operation{id: "findJobs"},
+	},
 	"POST /api/v1/jobs/:queue/:txn/cancel": {level: "RW", scope: refusesOther, doc: operation{id: "cancelJob"}},
 	"POST /api/v1/jobs/:queue/:txn/retry":  {level: "RW", scope: refusesOther, doc: operation{id: "retryJob"}},
 	"POST /api/v1/timers": {

@@ -23,7 +23,8 @@ func (r *rig) populateEnds(queue string) {
 	r.pushTo(queue, "", "plain", "retried", "after", "running")
 	held := pop("", 4)
 	logged := job.Report{
-		Scope: job.Scope{Tenant: state.DefaultTenant, Queue: queue}, Ref: refOf("retried"), Lease: held.LeaseID.String(),
+		Scope: job.Scope{Tenant: state.DefaultTenant,
+			Queue: queue}, Ref: refOf("retried"), Lease: held.LeaseID.String(),
 	}
 	_, _, err := r.b.Jobs.Log(r.Context(), logged, []string{"a line"})
 	r.must(err)
@@ -43,7 +44,8 @@ func TestTheEndsInTheSampleOfFormat7AreStillRead(t *testing.T) {
 			r.wantOutcomes("followed-" + stage)
 			read := func(queue, id string) (text string) {
 				scope := job.Scope{Tenant: state.DefaultTenant, Queue: queue}
-				jobs, err := r.b.Jobs.Get(t.Context(), job.Query{Scope: scope, Jobs: []job.Ref{refOf(id)}, History: true})
+				jobs, err := r.b.Jobs.Get(t.Context(),
+					job.Query{Scope: scope, Jobs: []job.Ref{refOf(id)}, History: true})
 				r.must(err)
 				for _, a := range jobs[0].History {
 					text += fmt.Sprintf(" %s:%s:%d", a.Outcome, a.Error, len(a.Log))

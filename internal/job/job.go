@@ -1,8 +1,8 @@
 // Package job follows single messages by their transaction ids: it tells their state, waits for their end, lists,
 // cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J13.
 //
-// An unfinished job is a timer, or a message whose state is in the cursor of its group and in the annotations. A finished
-// one has a recorded end (package outcome). Every request and listing asks the same function, reader.statusOf.
+// An unfinished job is a timer, or a message whose state is in the cursor of its group and in the annotations. A
+// finished one has a recorded end (package outcome). Every request and listing asks the same function, reader.statusOf.
 //
 //	read.go, locate.go   a look-up: finding the message or the timer of an id
 //	search.go            the same without a partition, or without a queue
@@ -135,7 +135,8 @@ func (r *reader) notFound(ref *Ref) error {
 	if ref.Partition != "" {
 		where = fmt.Sprintf(" in partition %.411q", ref.Partition)
 	}
-	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q has no job %.200q%s", r.scope.Queue, ref.ID, where))
+	return engine.Refuse(engine.CodeNotFound,
+		fmt.Sprintf("queue %.411q has no job %.200q%s", r.scope.Queue, ref.ID, where))
 }
 
 func badRequest(format string, args ...any) error {

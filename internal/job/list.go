@@ -134,8 +134,8 @@ func (l *lister) run(limit int, take func(*status) (bool, error)) error {
 	return nil
 }
 
-// examineSome moves the listing past at most n candidates of one source, and returns the statuses of those that belong to
-// it.
+// examineSome moves the listing past at most n candidates of one source, and returns the statuses of those that belong
+// to it.
 func (l *lister) examineSome(n int) (statuses []status, err error) {
 	began := l.at
 	var some []state.Address

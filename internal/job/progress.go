@@ -29,7 +29,9 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 	case size > MaxProgressBytes:
 		return false, badRequest("progress has %d bytes, and may have at most %d", size, MaxProgressBytes)
 	}
-	return svc.changeHeld(ctx, &report, func(r *reader, job *heldJob) error { return r.setProgress(job, report.Progress) })
+	return svc.changeHeld(ctx, &report, func(r *reader, job *heldJob) error {
+		return r.setProgress(job, report.Progress)
+	})
 }
 
 // heldJob is a message under a lease.

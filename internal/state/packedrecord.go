@@ -156,7 +156,8 @@ func (p *Partition) appendCursor(b []byte, c *Cursor) []byte {
 	if c.Settled.IsZero() {
 		form = plainCursor
 	}
-	if head := int64(c.Group)*cursorForms + form; c.Completed == (OffsetRange{}) {
+	head := int64(c.Group)*cursorForms + form
+	if c.Completed == (OffsetRange{}) {
 		b = appendVarints(b, head)
 	} else {
 		b = appendVarints(b, -head, int64(c.Completed.From-p.First), int64(p.End-c.Completed.End))

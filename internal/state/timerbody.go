@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"time"
 
 	"queend/internal/disk/codec"
 	"queend/segment"
@@ -71,12 +70,4 @@ func (b *TimerBody) Size() int {
 	const overhead = 64
 	texts := len(b.TxnID) + len(b.Headers) + len(b.Producer) + len(b.Partition) + len(b.Cron) + len(b.Zone)
 	return len(b.Payload) + texts + overhead
-}
-
-// SlotLayout is the suffix that makes the transaction id of each firing of a recurring timer unique.
-const SlotLayout = "@2006-01-02T15:04:05Z"
-
-// SlotTxn returns the transaction id of one firing.
-func SlotTxn(txn []byte, slot int64) []byte {
-	return time.UnixMicro(slot).UTC().AppendFormat(txn[:len(txn):len(txn)], SlotLayout)
 }

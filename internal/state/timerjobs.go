@@ -5,12 +5,15 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/tidwall/btree"
+
+	"queend"
 )
 
 // A timer is a scheduled job (J1), whose id is on the disk, in its body. The timer has a hash of that id, by which the
 // timers are ordered once more. The hash only selects candidates, and the body decides.
 
-// homeBits is the part of a JobHash that stands for the home. It comes last, so that the timers of an id are neighbours.
+// homeBits is the part of a JobHash that stands for the home. It comes last, so that the timers of an id are
+// neighbours.
 const homeBits = 24
 
 // JobHash returns the Timer.JobHash for a job. It is never 0, and is part of the data format.
@@ -26,7 +29,10 @@ type hashedTimer struct {
 }
 
 func byJobHash(a, b hashedTimer) bool {
-	return a.hash < b.hash || a.hash == b.hash && byKey(a.item, b.item)
+	if a.hash != b.hash {
+		return a.hash < b.hash
+	}
+	return byKey(a.item, b.item)
 }
 
 // TimersOfJob yields the timers that may have a job, or with the home "" those that may have its id in any. The timers
@@ -51,7 +57,7 @@ func (s *State) TimersOfJob(q QueueKey, id []byte, home string) iter.Seq[Timer] 
 var leastKey = pack(Key{})
 
 func (s *State) jobsOfTimers() *btree.BTreeG[hashedTimer] {
-	return s.timerJobs.(*btree.BTreeG[hashedTimer]) //nolint:errcheck // New has made it
+	return s.timerJobs.(*btree.BTreeG[hashedTimer])
 }
 
 // UnhashedTimers yields the timers without a JobHash in the order of their keys, beginning at one. The timers must not
@@ -86,7 +92,7 @@ func (t *ScheduledJob) JobID() []byte {
 	if t.Message.Cron == "" {
 		return t.Message.TxnID
 	}
-	return SlotTxn(t.Message.TxnID, t.Due)
+	return queend.SlotTxn(t.Message.TxnID, t.Due)
 }
 
 // IsPushed reports whether the timer is a delayed item of a push (T20).

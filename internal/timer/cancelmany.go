@@ -107,9 +107,9 @@ func (svc *Service) cancelCreatedBefore(step []state.Timer, end int64) (n int) {
 		rec := svc.engine.Begin()
 		for i := range step {
 			if t, found := svc.state.Timers.Get(step[i].Key); found && t.Created < end {
-				was, isRead := stored{Timer: t}, false
-				if was.body, isRead = bodies[t.Body]; !isRead {
-					was.err = errBodyGone
+				was := stored{Timer: t, err: errBodyGone}
+				if body, isRead := bodies[t.Body]; isRead {
+					was.body, was.err = body, nil
 				}
 				svc.cancel(rec, &was)
 				n++

@@ -52,7 +52,7 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	if r, t.err = parseRecurrence(b.Cron, b.Zone); t.err == nil {
 		all := svc.slotsOf(r, t.Created)
 		slot, fires := all.current(t.Due, wallNow)
-		f.item.TxnID = state.SlotTxn(b.TxnID, slot)
+		f.item.TxnID = queend.SlotTxn(b.TxnID, slot)
 		f.next, f.recurs = all.after(wallNow)
 		f.idle = !fires && f.recurs
 	}

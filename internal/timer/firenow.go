@@ -76,7 +76,8 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 		return ready
 	})
 	if f.waits && refused == nil {
-		refused = engine.Refuse(engine.CodeConflict, "the timer is due now, but waits for the unfinished job with its id")
+		refused = engine.Refuse(engine.CodeConflict,
+			"the timer is due now, but waits for the unfinished job with its id")
 	}
 	if err = cmp.Or(err, refused); err != nil {
 		return Fired{}, err

@@ -100,7 +100,7 @@ func (svc *Service) checkOps(ops []Op) error {
 }
 
 // MaxCronTxnBytes bounds the transaction id of a recurring timer, to which each message adds its slot.
-const MaxCronTxnBytes = produce.MaxTxnBytes - len(state.SlotLayout)
+const MaxCronTxnBytes = produce.MaxTxnBytes - len(queend.SlotLayout)
 
 func (svc *Service) checkOp(i int, op *Op) error {
 	maxTxn := produce.MaxTxnBytes

@@ -57,7 +57,8 @@ func (c *Call) prepare() (err error) {
 		if TooDeep(s.body.Payload) {
 			return badOp(i, "payload is nested too deeply: it may have %d levels of objects and arrays", MaxDepth)
 		}
-		if c.size += s.body.Size() + len(op.Queue) + len(op.Key) + engine.TimerOverhead; int64(c.size) > c.svc.engine.Config.EntryMaxBytes {
+		c.size += s.body.Size() + len(op.Queue) + len(op.Key) + engine.TimerOverhead
+		if int64(c.size) > c.svc.engine.Config.EntryMaxBytes {
 			return engine.Reject(engine.CodePayloadTooLarge, ReasonCallTooLarge, "too large: the timers of one call exceed QUEEN_ENTRY_MAX_BYTES")
 		}
 		if err := c.prepareRecurrence(i); err != nil {

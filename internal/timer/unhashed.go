@@ -20,7 +20,7 @@ func (svc *Service) nextUnhashed(task engine.TaskKind, from state.Key) (some []s
 	svc.engine.LockedFor(task, func() {
 		size := int64(0)
 		for t := range svc.state.UnhashedTimers(from) {
-			isOther := from.Space != "" && (t.Tenant != from.Tenant || t.Space != from.Space)
+			isOther := from.Space != "" && t.Queue() != state.QueueKey{Tenant: from.Tenant, Name: from.Space}
 			if isOther || len(some) == hashStep || size >= stepBytes {
 				break
 			}

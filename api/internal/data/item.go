@@ -146,7 +146,8 @@ func setItemField(it *produce.PushItem, hasQueue *bool, before *produce.PushItem
 		httpx.ReadOption(key, v, &it.Options)
 		return nil
 	case "replace":
-		if it.Replace = string(v.Raw) == "true"; !it.Replace && string(v.Raw) != "false" && v.Kind != jsonscan.Null {
+		it.Replace = string(v.Raw) == "true"
+		if v.Kind != jsonscan.Bool && v.Kind != jsonscan.Null {
 			return errField(key, "must be true or false")
 		}
 		return nil

@@ -56,14 +56,17 @@ func (lines *logLines) Decode(f httpx.Field) error {
 	}
 	size := 0
 	return httpx.ReadArray(new(f.Value.Scanner()), math.MaxInt, nil, func(_ int, v jsonscan.Value) error {
-		var line string
-		if v.Kind != jsonscan.String || size <= job.MaxLogBytes && json.Unmarshal(v.Raw, &line) != nil {
+		if v.Kind != jsonscan.String {
 			return errLines
 		}
-		if size += len(line) + 1; size <= job.MaxLogBytes {
-			*lines = append(*lines, line)
+		if size > job.MaxLogBytes {
+			return nil
 		}
-		return nil
+		var line string
+		err := json.Unmarshal(v.Raw, &line)
+		size += len(line) + 1
+		*lines = append(*lines, line)
+		return err
 	})
 }
 
@@ -81,7 +84,8 @@ func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*logStored
 	if err != nil {
 		return nil, err
 	}
-	stored, cancelled, err := r.Broker.Jobs.Log(ctx, job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID}, body.Lines)
+	stored, cancelled, err := r.Broker.Jobs.Log(ctx, job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID},
+		body.Lines)
 	return &logStored{progressStored{true, cancelled}, stored}, err
 }
 

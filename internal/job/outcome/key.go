@@ -15,7 +15,9 @@ import (
 // isKeyedByID reports whether an entry is found by the id of its job, instead of an address.
 func (x *Entry) isKeyedByID(version byte) bool {
 	leadsFromID := x.Kind == Replayed || x.Kind == Named || x.Kind == Renamed || x.Kind == Held
-	return x.End == 0 && (leadsFromID || x.At == Nowhere || version == format6Entry)
+	hasNoAddress := x.At == Nowhere || version == format6Entry
+	byID := leadsFromID || hasNoAddress
+	return x.End == 0 && byID
 }
 
 // key returns the key of an entry for one job.

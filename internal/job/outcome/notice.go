@@ -64,7 +64,8 @@ func (w Writer) send(n *notice) {
 	body := state.TimerBody{Partition: state.DefaultPartition}
 	body.ID = e.MintID(w.rec.Timestamp)
 	body.TxnID, body.Payload = body.ID.Append(nil), n.encode()
-	if e.Keys.HasKey && (q.Options.EncryptionEnabled || e.State.Encrypts(q.Tenant, q.Options.OnFailure)) {
+	isConfidential := q.Options.EncryptionEnabled || e.State.Encrypts(q.Tenant, q.Options.OnFailure)
+	if isConfidential && e.Keys.HasKey {
 		if envelope, err := e.Keys.Encrypt(body.Payload); err == nil {
 			body.Payload, body.Encrypted = envelope, true
 		} else { // the notice must still be sent, but without what is confidential

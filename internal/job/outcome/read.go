@@ -188,11 +188,14 @@ func (r *Reader) rangeOf(g *state.Group, content string, at state.Address, highe
 
 // later returns the entry that counts. An import brings a range of the kind Unknown beside the true ends.
 func later(a, b Entry) Entry {
-	isVoid := a.Kind == 0 || a.Kind == Reopened
-	if a.Kind == Unknown && b.Kind != 0 && b.Kind != Reopened || b.Time > a.Time && (b.Kind != Unknown || isVoid) {
+	isKnown := func(x *Entry) bool { return x.Kind != 0 && x.Kind != Reopened && x.Kind != Unknown }
+	switch {
+	case a.Kind == Unknown && isKnown(&b):
 		return b
+	case b.Kind == Unknown && isKnown(&a), b.Time <= a.Time:
+		return a
 	}
-	return a
+	return b
 }
 
 // First returns the job that a message was before its first replay.

@@ -50,7 +50,8 @@ func skipPending(e *engine.Engine, rec *state.Record, p *state.Partition, start 
 			steps = append(steps, &Step{Group: g, Before: pos.CursorFor(g)})
 		}
 	}
-	if !p.Queue.HasActiveGroup() && (cause == ByPurge || p.Queue.Options.Parallel) {
+	mayHaveJobs := cause == ByPurge || p.Queue.Options.Parallel
+	if mayHaveJobs && !p.Queue.HasActiveGroup() {
 		steps = append(steps, &Step{Group: AllGroups(p.Queue), Before: &state.Cursor{Committed: p.Start - 1}})
 	}
 	slices.SortFunc(steps, func(a, b *Step) int { return cmp.Compare(a.Group.ID, b.Group.ID) })

@@ -68,13 +68,14 @@ type Unfinished struct {
 func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset) (found Unfinished) {
 	for from := r.NextPending(p, p.LocalIDs()); from < end; from = r.NextPending(p, from) {
 		last := end - 1
-		if runs := p.Runs(); !p.InTail(from) {
-			last = min(last, runs[runs.At(from)].Last)
+		if !p.InTail(from) {
+			last = min(last, p.Runs()[p.Runs().At(from)].Last)
 		}
 		m, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
 		if r.Needs(ready) && m.Found {
 			job := JobAt(p, m.Offset, id)
-			if found = (Unfinished{job, r.StageOf(job.At), m.ID}); found.Stage != Over {
+			found = Unfinished{job, r.StageOf(job.At), m.ID}
+			if found.Stage != Over {
 				return found
 			}
 		}
@@ -150,7 +151,7 @@ func (r *Reader) Scheduled(q state.QueueKey, home string, id []byte, unhashed ..
 		return left > 0
 	}
 	r.State.TimersOfJob(q, id, home)(add)
-	if slot := len(id) - len(state.SlotLayout); slot > 0 && id[slot] == state.SlotLayout[0] {
+	if slot := len(id) - len(queend.SlotLayout); slot > 0 && id[slot] == queend.SlotLayout[0] {
 		r.State.TimersOfJob(q, id[:slot], home)(add)
 	}
 	for _, key := range unhashed {
@@ -159,7 +160,9 @@ func (r *Reader) Scheduled(q state.QueueKey, home string, id []byte, unhashed ..
 		}
 	}
 	offset := r.State.Clock.Offset()
-	slices.SortStableFunc(all, func(a, b state.ScheduledJob) int { return cmp.Compare(a.FiresAt(offset), b.FiresAt(offset)) })
+	slices.SortStableFunc(all, func(a, b state.ScheduledJob) int {
+		return cmp.Compare(a.FiresAt(offset), b.FiresAt(offset))
+	})
 	return all
 }
 

@@ -46,8 +46,9 @@ func (w Writer) AddRange(kind Kind, p queend.PartitionID, from, end queend.Offse
 func (w Writer) addRange(x *Entry) {
 	level := levelOf(x.End - x.At.Offset)
 	entry, last, content := []Entry{*x}, x.End-1, unusualRanges
-	isUsual := x.Kind == Skipped || x.Kind == Unknown
-	if x.Kind == Completed || isUsual && w.version() == format7Entry { // an older member would not look there
+	isUnseen := x.Kind == Skipped || x.Kind == Unknown
+	isUsual := isUnseen && w.version() == format7Entry // an older member would not look there
+	if isUsual || x.Kind == Completed {
 		content = usualRanges
 	}
 	w.push(content, entry, func(*Entry) []byte { return blockKey(x.At.Partition, x.At.Offset, level) })

@@ -210,7 +210,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		ready = s.count(lookup, p, off, sum) && known && ready
 		old := p.Cursors.Find(id)
 		next := old.SetTo(id, off)
-		if ready && !s.req.DryRun && (old == nil || *old != next) {
+		if changes := old == nil || *old != next; changes && ready && !s.req.DryRun {
 			s.move(rec, lookup, g, p, &next)
 		}
 	}

@@ -23,7 +23,8 @@ func (a *ackPlan) noteAttempt(target *ackTarget, at queend.Offset, job *state.Jo
 	if signal == Retry {
 		kind = outcome.Postponed
 	}
-	if text = delivery.Shorten(text, maxAttemptError); q.Options.EncryptionEnabled {
+	text = delivery.Shorten(text, maxAttemptError)
+	if q.Options.EncryptionEnabled {
 		text = a.svc.engine.Keys.EncryptText(text)
 	}
 	target.attempts = append(target.attempts, outcome.AttemptOf(kind, target.Partition, at, job, text))

@@ -52,7 +52,8 @@ func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segme
 	cur, ends := c.pos.Cursor.Within(expired[0].Offset), make([]outcome.Entry, len(expired))
 	for i, m := range expired {
 		if !c.partition.Queue.Options.FileExpired {
-			ends[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, new(c.pos.Standing(c.partition, m.Offset)))
+			ends[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID,
+				new(c.pos.Standing(c.partition, m.Offset)))
 			continue
 		}
 		failure := deadletter.Failure{At: m.Offset, Text: deadletter.Expired, LastError: cur.LastError(m.Offset)}
@@ -62,7 +63,8 @@ func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segme
 				failure.Retries = f.Retry
 			}
 		}
-		_, ends[i] = oc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
+		_, ends[i] = oc.svc.deadLetters.File(rec, c.group.Name, c.partition,
+			&deadletter.Entry{Message: m, Failure: failure})
 	}
 	oc.claim.filed = true
 	return ends

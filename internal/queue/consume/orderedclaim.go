@@ -192,7 +192,8 @@ func (oc *orderedClaim) deadLetterHead(rec *state.Record, c *candidate) {
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 	case !state.FilesDeadLetters(o) || c.msgs[0].Gone:
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
-		end := outcome.Ended(outcome.Dropped, c.partition, c.from, c.msgs[0].TxnID, new(c.pos.Standing(c.partition, c.from)))
+		end := outcome.Ended(outcome.Dropped, c.partition, c.from, c.msgs[0].TxnID,
+			new(c.pos.Standing(c.partition, c.from)))
 		end.Error = deliveryLimit
 		own = append(own, end)
 	default:

@@ -20,8 +20,8 @@ func ownerOf(q *state.Queue, group string) *state.Group {
 	return q.Groups[group]
 }
 
-// outcomeOf returns the outcome of a new dead letter, which outlives its removal. It has no error, which an operator who
-// deletes the dead letter may want to be rid of.
+// outcomeOf returns the outcome of a new dead letter, which outlives its removal. It has no error, which an operator
+// who deletes the dead letter may want to be rid of.
 func outcomeOf(rec *state.Record, p *state.Partition, f *Entry) outcome.Entry {
 	m, kind := &f.Message, outcome.Filed
 	if f.Text == Expired && state.Expiry(m) <= rec.Timestamp {
@@ -30,7 +30,8 @@ func outcomeOf(rec *state.Record, p *state.Partition, f *Entry) outcome.Entry {
 	_, origin := header.SplitOrigin(m.Headers)
 	return outcome.Entry{
 		Reported: outcome.Reported{FirstID: origin.TxnID, Error: f.Text},
-		Kind:     kind, Job: outcome.JobAt(p, m.Offset, m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
+		Kind:     kind, Job: outcome.JobAt(p, m.Offset,
+			m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 	}
 }
 
@@ -63,7 +64,9 @@ func (r *replay) isTaken(q *state.Queue, first outcome.Job) (taken, ready bool) 
 	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0
 	for _, p := range r.svc.producer.Homes(q, first.Home, first.ID) {
 		other := jobs.FindUnfinished(p, first.ID, p.End)
-		taken = taken || other.Stage != outcome.Over && other.At != first.At
+		if other.Stage != outcome.Over && other.At != first.At {
+			taken = true
+		}
 	}
 	return taken, jobs.Ready
 }

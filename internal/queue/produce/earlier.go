@@ -74,10 +74,11 @@ func (p *PushPlan) checkID(tg *target, item *plannedItem, out *pushOutcome) (sto
 		}
 	}
 	if !item.unchecked && !item.Replace && !item.follows {
-		if stop, ready = p.inWindow(tg, item, out); stop || !ready {
-			return stop, ready
+		stop, ready = p.inWindow(tg, item, out)
+		if ready && !stop {
+			stop, ready = p.inPool(tg, item, out)
 		}
-		if stop, ready = p.inPool(tg, item, out); stop || !ready {
+		if stop || !ready {
 			return stop, ready
 		}
 	}
@@ -180,7 +181,8 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 	replay, wasReplayed := x.FindReplay(x.jobs.links, x.home, it.txn)
 	hasName := x.jobs.names != nil && x.HasName(x.jobs.names, x.home, it.txn)
 	found.renames = hasName || wasReplayed || x.hasDeadLetter()
-	if it.Replace || it.follows || x.jobs.unique && !it.unchecked {
+	isUnique := x.jobs.unique && !it.unchecked
+	if isUnique || it.Replace || it.follows {
 		found.planned, found.message = x.planned(), replay
 		if replay.Stage == outcome.Over {
 			found.message = x.unfinished()

@@ -138,7 +138,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		out.Status, out.Error, out.Partition = PushFailed, ReasonTooLarge, ""
 		return out, true
 	}
-	if it.Delay != nil || it.Replace && (p.svc.state.Maintenance || item.earlier != nil && item.earlier.follows) {
+	if it.Delay != nil || p.mustWait(&item) {
 		p.addDelayed(tg, &item, size, &out)
 		return out, true
 	}

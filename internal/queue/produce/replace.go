@@ -27,6 +27,14 @@ func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
 	return cmp.Or(svc.engine.CheckUpgraded("replace"), svc.engine.Memory.CheckReserve(it.Queue))
 }
 
+// mustWait reports whether an item that replaces a job becomes a timer without a delay. The spool could not keep that.
+func (p *PushPlan) mustWait(item *plannedItem) bool {
+	if !item.Replace || item.earlier == nil {
+		return false
+	}
+	return item.earlier.follows || p.svc.state.Maintenance
+}
+
 // noteJob lets later items of the request find the one that a target has just got, and ends the one that it replaces.
 func (p *PushPlan) noteJob(tg *target, job plannedJob) {
 	item, jobs := job.item(), &tg.queue.jobs

@@ -110,7 +110,9 @@ func (svc *Capacity) expireSome(id queend.PartitionID, r offsets) (next queend.O
 func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, messages []segment.Message) {
 	p := s.partition
 	pos, _ := delivery.PositionOf(nil, g, p)
-	step := outcome.Step{Group: g, Partition: p, Before: pos.CursorFor(g), Jobs: pos.EditJobs(g, p), Kind: outcome.Expired}
+	step := outcome.Step{
+		Group: g, Partition: p, Before: pos.CursorFor(g), Jobs: pos.EditJobs(g, p), Kind: outcome.Expired,
+	}
 	files := p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
@@ -120,7 +122,8 @@ func (svc *Capacity) finishExpired(rec *state.Record, s *share, g *state.Group, 
 			s.expiries.annotation(m.Offset, state.Expiry(m))
 		case svc.state.IsCancelled(p, g, m.Offset):
 			step.Jobs.Finish(m.Offset, m.Offset+1)
-		case p.Queue.Options.ReportsExpiry() && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
+		// Only a claim knows whether it is the group's.
+		case p.Queue.Options.ReportsExpiry() && job.Deliveries == 0 && g.Filter != nil:
 		default:
 			end := outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState)
 			if files && !m.Gone {
