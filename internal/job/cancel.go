@@ -151,6 +151,10 @@ func (r *reader) cancelMessages(rec *state.Record, all []status) {
 		if v.State == Waiting || v.State == Retrying {
 			r.takeOut(rec, v.group, p, &annotation)
 		}
+		if off := annotation.At.Offset; off < p.Start && !v.CancelRequested { // it runs on, but its removal has skipped it
+			job := p.Cursors.Find(v.group.ID).Standing(off, false, &p.Queue.Options)
+			outcome.For(r.svc.engine, rec, v.group).Add(outcome.CancelledBy(&annotation, p, &job))
+		}
 		for _, job := range r.Replays(v.group, r.First(v.group, v.subject.Job)) {
 			if job.At != v.subject.At && retains(r.State.Partitions.Peek(job.At.Partition), job.At.Offset) {
 				annotate(job, r.scope.Group) // or a seek or a new group would run the job from there
@@ -189,7 +193,7 @@ func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, 
 // cancelTimers removes the timers of a job. For one group it leaves an annotation, which their firing moves to the
 // message.
 func (r *reader) cancelTimers(rec *state.Record, all []status, timers []state.ScheduledJob) {
-	onlyScheduled := !slices.ContainsFunc(all, func(v status) bool { return v.timer == nil })
+	isShown := slices.ContainsFunc(all, func(v status) bool { return v.timer != nil })
 	for i := range timers {
 		switch t := &timers[i]; {
 		case r.scope.Group != "":
@@ -198,7 +202,7 @@ func (r *reader) cancelTimers(rec *state.Record, all []status, timers []state.Sc
 				TxnID: string(t.JobID()),
 			}})
 			r.svc.Watches.TimerChanged(t.Key)
-		case onlyScheduled && i == 0:
+		case isShown && i == 0:
 			outcome.For(r.svc.engine, rec, outcome.AllGroups(r.queue)).CancelTimer(t)
 		default: // the id has one end
 			rec.Add(&state.TimerGone{Key: t.Key})

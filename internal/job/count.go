@@ -58,6 +58,9 @@ func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
 		now := r.svc.engine.Now()
 		running := pos.Leased(g, p, now)
 		tried := max(pos.Tried(g, p), running)
+		if g.Conflation { // one message stands for its whole batch
+			running, tried = min(running, 1), min(tried, 1)
+		}
 		counts[Running] += running
 		counts[Retrying] += tried - running
 		counts[Waiting] += pos.Lag(g, p) - tried

@@ -121,7 +121,7 @@ func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
 		return false
 	}
 	if !retains(r.State.Partitions.Peek(x.At.Partition), x.At.Offset) { // it must not pass to a later job with its id
-		later, found := r.newestMessage(r.homes(x.Home, x.ID), x.Job, false)
+		_, later, found := r.findMessage(owner, r.homes(x.Home, x.ID), x.Job, false)
 		if found && later.At != x.At && later.pushed > s.pushed {
 			return x.At == outcome.Nowhere && later.pushed < x.StoredAt
 		}

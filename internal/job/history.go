@@ -40,6 +40,9 @@ func (r *reader) addHistory(v *status) {
 		return
 	}
 	replays := r.Replays(v.group, r.First(v.group, v.subject.Job))
+	if !slices.ContainsFunc(replays, func(job outcome.Job) bool { return job.At == v.subject.At }) { // its link is void
+		replays = append(replays, v.subject.Job)
+	}
 	for _, job := range replays[max(len(replays)-outcome.MaxAttempts, 0):] {
 		v.history = slices.Concat(v.history, r.Attempts(v.group, job.At), r.Log(v.group, job.At))
 	}
@@ -81,11 +84,15 @@ func (r *reader) presentHistory(entries []outcome.Entry) (all []Attempt) {
 			all = append(all, Attempt{Number: x.Attempts, StartedAt: clock.Wall(x.Started), Worker: x.Worker})
 		}
 		attempt := &all[len(all)-1]
-		if x.Kind != outcome.Logged {
+		// A late ack may end an attempt that was lost, but one without a lease ends none that has failed.
+		isOpen := attempt.Outcome == "" || attempt.Outcome == attemptOutcomes[outcome.Lost]
+		if x.Kind != outcome.Logged && isOpen {
 			attempt.Outcome, attempt.Error = attemptOutcomes[x.Kind], keys.DecryptText(x.Error)
 			if x.Time != 0 {
 				attempt.EndedAt = clock.Wall(x.Time)
 			}
+		}
+		if x.Kind != outcome.Logged {
 			continue
 		}
 		var lines []string

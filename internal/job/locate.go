@@ -59,10 +59,7 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	name := cmp.Or(ref.Partition, state.DefaultPartition)
 	wanted := outcome.Job{Home: state.JobHome(name), ID: ref.ID}
 	homes := r.homes(name, ref.ID)
-	s, found := r.newestMessage(homes, wanted, false)
-	if found {
-		v = r.follow(g, s)
-	}
+	v, s, found := r.findMessage(g, homes, wanted, false)
 	if !r.Ready || v.State.unfinished() {
 		return v
 	}
@@ -77,9 +74,7 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 		return r.statusOfTimer(g, &timers[0])
 	}
 	if !found && r.Ready {
-		if s, found = r.newestMessage(homes, wanted, true); found {
-			v = r.follow(g, s)
-		}
+		v, _, _ = r.findMessage(g, homes, wanted, true)
 	}
 	if v.State == "" {
 		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
@@ -104,7 +99,8 @@ func (r *reader) laterJob(
 			last = outcome.Entry{}
 		}
 	}
-	for i := 0; i < len(homes) && pushed == 0; i++ {
+	isTakenOver := last.Kind == outcome.Renamed || last.Kind == outcome.Held // although an earlier job may fail later
+	for i := 0; i < len(homes) && pushed == 0 && !isTakenOver; i++ {
 		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
 			if letter.FailedAt > last.Time {
 				last = outcome.Entry{Time: letter.FailedAt, Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
@@ -121,8 +117,11 @@ func (r *reader) homes(name string, txn []byte) []*state.Partition {
 	return r.svc.producer.Homes(r.queue, name, txn)
 }
 
-// newestMessage searches the ids that this node has, or else those that only the bucket has.
-func (r *reader) newestMessage(homes []*state.Partition, wanted outcome.Job, cold bool) (newest subject, found bool) {
+// findMessage returns the status of an unfinished message with an id, or else of the newest. It searches the ids that
+// this node has, or else those that only the bucket has.
+func (r *reader) findMessage(
+	g *state.Group, homes []*state.Partition, wanted outcome.Job, cold bool,
+) (v status, newest subject, found bool) {
 	for _, p := range homes {
 		lo, hi := p.LocalIDs(), p.End-1
 		if cold {
@@ -132,11 +131,16 @@ func (r *reader) newestMessage(homes []*state.Partition, wanted outcome.Job, col
 		if !r.Needs(ready) || !m.Found {
 			continue
 		}
-		if s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID)); s.pushed >= newest.pushed {
-			newest, found = s, true
+		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
+		other := r.follow(g, s)
+		// Of two messages of one request, the first was cancelled by the second, which replaces it.
+		isNewer := s.pushed > newest.pushed || s.pushed == newest.pushed && (v.State == Cancelled || v.State == "")
+		isFirstUnfinished := other.State.unfinished() && !v.State.unfinished()
+		if isFirstUnfinished || isNewer && other.State.unfinished() == v.State.unfinished() {
+			v, newest, found = other, s, true
 		}
 	}
-	return newest, found && r.Ready
+	return v, newest, found && r.Ready
 }
 
 // timersOf returns the timers of a job. Its home may be "".

@@ -102,7 +102,11 @@ func (r *reader) searchPartitions(
 		if home == state.DefaultPartition {
 			continue
 		}
-		m, ready := r.Lookup.FindLast(p, id, r.Now, p.LocalIDs(), p.End-1)
+		from := p.LocalIDs()
+		if from > p.Start { // only an unfinished job is worth a read from the bucket
+			from = min(from, r.NextPending(p, p.Start))
+		}
+		m, ready := r.Lookup.FindLast(p, id, r.Now, from, p.End-1)
 		letters, loaded := r.svc.deadLetters.At(r.Lookup, p, id)
 		if r.Needs(ready && loaded) && (m.Found || len(letters) > 0) {
 			homes[home] = true

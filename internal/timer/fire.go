@@ -147,24 +147,27 @@ func (svc *Service) push(step []firing) (refused error) {
 // planStep commits a step, unless it is refused or the lookup must load first. The caller holds the
 // lock.
 func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes produce.Envelopes) (ready bool, refused error) {
+	if hasTwins(step) {
+		return true, errRepeat
+	}
 	rec := svc.engine.Begin()
 	p := svc.producer.NewPushPlan(rec, lookup, step[0].Tenant, producerOf(&step[0].body))
 	p.Size, p.Envelopes, ready = len(step), envelopes, true
 	fired, duplicates := 0, 0
 	for _, f := range step {
-		out, ok := p.Add(&f.item)
+		out, isRepeat, ok := svc.add(p, f)
 		switch f.waits = out.Status == produce.PushScheduled; {
 		case !ok:
 			ready = false
 		case out.Status == produce.PushFailed:
 			return true, errors.New(out.Error)
-		case out.Repeat:
+		case isRepeat:
 			return true, errRepeat
 		case out.Status == produce.PushDuplicate:
 			duplicates++
 		case !f.waits:
 			fired++
-			svc.carryCancels(rec, f, func() state.Address { return p.AddressOf(&f.item, &out.PushResult) })
+			svc.carryCancels(rec, f, func() state.Address { return p.AddressOf(&f.item, &out) })
 		}
 	}
 	if !ready {

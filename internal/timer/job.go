@@ -1,8 +1,11 @@
 package timer
 
 import (
+	"slices"
+
 	"queend"
 	"queend/internal/job/outcome"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -23,6 +26,36 @@ func (svc *Service) cancel(rec *state.Record, t *stored) {
 	}
 	all := outcome.AllGroups(svc.state.Names[t.Queue()])
 	outcome.For(svc.engine, rec, all).CancelTimer(&state.ScheduledJob{Timer: t.Timer, Message: t.body})
+}
+
+// hasTwins reports whether a timer of a step follows another of the same step. Their priorities may differ, so that a
+// push plan would not notice.
+func hasTwins(step []*firing) bool {
+	if !slices.ContainsFunc(step, func(f *firing) bool { return f.body.Follows }) {
+		return false
+	}
+	jobs := map[[2]string]bool{}
+	for _, f := range step {
+		jobs[[2]string{state.JobHome(f.item.Partition), string(f.item.TxnID)}] = true
+	}
+	return len(jobs) < len(step)
+}
+
+// add adds the message of a timer to a plan. A delayed push to a job queue was compared with the other jobs when it was
+// accepted, so it follows one that has taken its id since, instead of being dropped as a duplicate (J11).
+func (svc *Service) add(p *produce.PushPlan, f *firing) (out produce.PushResult, isRepeat, ready bool) {
+	got, ready := p.Add(&f.item)
+	if ready && got.Status == produce.PushDuplicate && !got.Repeat && svc.wasAccepted(f) {
+		produce.MarkFired(&f.item, true)
+		got, ready = p.Add(&f.item)
+	}
+	return got.PushResult, got.Repeat, ready
+}
+
+func (svc *Service) wasAccepted(f *firing) bool {
+	q, since := svc.state.Names[f.Queue()], svc.state.EndsSince
+	isPushed := new(state.ScheduledJob{Timer: f.Timer, Message: f.body}).IsPushed()
+	return isPushed && q != nil && q.Options.HasUniqueJobs() && since != 0 && f.Created >= max(since, q.Created)
 }
 
 // A timer that follows another job looks again after an eighth of the time that it has waited, within these bounds.

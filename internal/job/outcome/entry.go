@@ -91,6 +91,8 @@ type Entry struct {
 	LogBytes int64  // of Logged: how much of its limit the attempt has used
 	Value    []byte // a result, progress or lines of a log, which may be encrypted
 
+	isReplaced bool // so that it gets no name; not stored
+
 	// For a link: the job before its first replay, and after this one. Job equals To in the link that leads back.
 	First, To Job
 
@@ -119,8 +121,13 @@ func Ended(kind Kind, p *state.Partition, off queend.Offset, id []byte, job *sta
 
 // CancelledBy is Ended for the job of an annotation.
 func CancelledBy(annotation *state.JobAnnotation, p *state.Partition, job *state.JobState) Entry {
-	return Ended(Cancelled, p, annotation.At.Offset, []byte(annotation.TxnID), job)
+	x := Ended(Cancelled, p, annotation.At.Offset, []byte(annotation.TxnID), job)
+	x.isReplaced = annotation.Value == Replaced
+	return x
 }
+
+// Replaced is the value of a cancellation whose job has given its id to a newer version (J11).
+const Replaced = "replaced"
 
 // LeadsBack reports whether the entry is the link of a replay's new message.
 func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }

@@ -68,6 +68,7 @@ func PassOne(w Writer, p *state.Partition, cur *state.Cursor, off queend.Offset,
 		s.Cursor = cur.Passed(off)
 	}
 	Finish(w.engine, w.rec, &s)
+	w.addInterrupted(p, cur, off)
 }
 
 // finisher sorts the messages that a step passes by their ends. It gets them in order.

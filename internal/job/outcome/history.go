@@ -28,6 +28,15 @@ func AttemptOf(kind Kind, p *state.Partition, off queend.Offset, job *state.JobS
 	return x
 }
 
+// addInterrupted adds the last delivery of a message that is passed by other means than an ack, unless one has ended it.
+func (w Writer) addInterrupted(p *state.Partition, cur *state.Cursor, off queend.Offset) {
+	job := cur.Standing(off, off <= cur.Committed+1, &p.Queue.Options)
+	if job.Unacked && KeepsAttempts(w.engine, p.Queue) {
+		job.Until = min(job.Until, w.rec.Timestamp)
+		w.Add(AttemptOf(Lost, p, off, &job, ""))
+	}
+}
+
 // Attempts returns a group's last attempts at a message, the newest first.
 func (r *Reader) Attempts(g *state.Group, at state.Address) (all []Entry) {
 	for x := range r.each(Partition(r.State, g, Failed), addressKey(at), 0) {

@@ -16,7 +16,7 @@ func (w Writer) addNames(entries []Entry) {
 	for i := range entries {
 		x := &entries[i]
 		switch {
-		case x.Kind == Replayed || !slices.Contains(endings[:], x.Kind):
+		case x.Kind == Replayed || x.isReplaced || !slices.Contains(endings[:], x.Kind):
 		case x.At == Nowhere:
 			names = append(names, Entry{Kind: Renamed, Job: x.Job, Time: x.Time})
 		default:
@@ -76,7 +76,8 @@ func (r *Reader) Name(q *state.Queue, home string, id []byte) (name Entry) {
 		if x.Kind != Named {
 			return *x
 		}
-		if name.Kind == 0 {
+		isNewer := x.At.Partition == name.At.Partition && x.At.Offset > name.At.Offset
+		if name.Kind == 0 || isNewer {
 			name = *x
 		}
 	}

@@ -245,13 +245,21 @@ func (x *jobAck) exhausts(v *verdict) bool {
 	return v.exhausts(int64(x.target.job(v.at).Failures), &x.target.Partition.Queue.Options)
 }
 
-// settle completes a job, hands it back or gives it up (R26).
+// settle is applyVerdict, and notes the attempt that it has ended.
 func (x *jobAck) settle(v *verdict) AckResult {
+	job := x.target.job(v.at)
+	result := x.applyVerdict(v, &job)
+	if result.Success {
+		x.noteAttempt(x.target, v.at, &job, v.signal, v.text)
+	}
+	return result
+}
+
+// applyVerdict completes a job, hands it back or gives it up (R26).
+func (x *jobAck) applyVerdict(v *verdict, job *state.JobState) AckResult {
 	target, o := x.target, &x.target.Partition.Queue.Options
-	job := target.job(v.at)
 	result := AckResult{Success: true, LeaseReleased: job.Unacked}
 	exhausted := x.exhausts(v)
-	x.noteAttempt(target, v.at, &job, v.signal, v.text)
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}
@@ -259,12 +267,12 @@ func (x *jobAck) settle(v *verdict) AckResult {
 		return result
 	case v.signal == Completed:
 	case v.signal != DLQ && !exhausted:
-		target.jobs.set(v.at, x.handedBack(job, v))
-		x.noteJobEnd(target, &job, outcomeOf(v.signal, &result))
+		target.jobs.set(v.at, x.handedBack(*job, v))
+		x.noteJobEnd(target, job, outcomeOf(v.signal, &result))
 		return result
 	case v.signal != DLQ && !state.FilesDeadLetters(o):
 		result.Dropped = true
-	case x.file(&job, v):
+	case x.file(job, v):
 		result.DLQ = true
 	default:
 		return AckResult{Error: errRejected}
@@ -273,7 +281,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 		target.exhausted++
 	}
 	target.jobs.set(v.at, state.JobState{Done: true})
-	x.noteJobEnd(target, &job, outcomeOf(v.signal, &result))
+	x.noteJobEnd(target, job, outcomeOf(v.signal, &result))
 	return result
 }
 

@@ -182,7 +182,8 @@ func (r *redactor) redactOutcomes(erased *matcher, msgs []segment.Message) (chan
 	})
 	for i := range entries {
 		x := &entries[i]
-		if len(x.Value)+len(x.Error) > 0 && msgs[i].Time <= erased.erasedUntil(names[i]) {
+		hasData := len(x.Value)+len(x.Error) > 0 && x.Kind != outcome.Skipped // whose error is the broker's
+		if hasData && msgs[i].Time <= erased.erasedUntil(names[i]) {
 			msgs[i].Payload, changed = x.Redacted(), true
 		}
 	}
