@@ -16,6 +16,7 @@ import (
 	"queend/internal/backup"
 	"queend/internal/backup/restore"
 	"queend/internal/state"
+	"queend/test/faultystore"
 )
 
 // followColdRuns tells the model where the cold runs end. Retention and estimates depend on that.
@@ -119,7 +120,6 @@ func (h *harness) verifyEnd(queues ...string) (err error) {
 // verifyBackup ships the rest of the log, and checks that a restore gives the broker's state (OS14). The model
 // does not follow it, so no command may come after it.
 func (h *harness) verifyBackup() error {
-	ctx, dir := context.Background(), filepath.Join(h.base, "restored")
 	if err := h.hangUpAll(); err != nil {
 		return err
 	}
@@ -129,8 +129,27 @@ func (h *harness) verifyBackup() error {
 		h.advance(h.setBack + second) // until a shipment is due by Config.Now
 		err = cmp.Or(err, h.b.Maintain())
 	}
-	if status := h.b.Shipper.Status(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
-		return errors.Join(err, fmt.Errorf("the status of the backup is %+v", status))
+	return cmp.Or(err, h.restoreInto(filepath.Join(h.base, "restored")))
+}
+
+// restore replaces the broker with one from its backup, which must have the whole log. That gets a bucket of its own.
+func (h *harness) restore() error {
+	h.used++
+	if err := cmp.Or(h.restoreInto(h.dir()), h.b.Close(h.ctx)); err != nil {
+		return err
+	}
+	h.bucket = faultystore.New()
+	if err := h.open(); err != nil {
+		return err
+	}
+	_, err := h.b.ReleaseHold(h.ctx)
+	return err
+}
+
+func (h *harness) restoreInto(dir string) error {
+	ctx := context.Background()
+	if status := h.b.Shipper.Status(); status.Forked || status.GapAt != 0 || status.Reaches == 0 {
+		return fmt.Errorf("the status of the backup is %+v", status)
 	}
 	lsn, digest, err := h.b.Digest(ctx)
 	if err := cmp.Or(err, os.Mkdir(dir, 0o700)); err != nil {

@@ -17,7 +17,9 @@
 // In a quarter of the sequences of the first model and a seventh of the third, jobs are also cancelled, retried and
 // timed out, and get progress and results. Every job is then looked up for every group after each command, and now
 // and then listed.
-// life_test.go derives the answers that docs/rules/job-rules.md allows. QUEEND_JOBS=1 does this in all sequences.
+// life_test.go derives the answer that docs/rules/job-rules.md requires from the true history of each job, and
+// history_test.go its attempts. QUEEND_JOBS=1 does this in all sequences. Further sequences of the third model use ids
+// again, with replace, delays, timers and new groups, and go on from restored backups (jobs_identity_test.go).
 //
 // A seventh of the sequences of both models erase partitions. Each erasure must end, and leave its payloads in no file.
 // QUEEND_ERASE=1 does this in all sequences.

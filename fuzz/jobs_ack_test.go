@@ -29,6 +29,9 @@ func (r *jobRun) someDeliveries(g *jobGroup) (some []jobDelivery) {
 		from = those(from, func(d jobDelivery) bool {
 			return !slices.ContainsFunc(some, func(other jobDelivery) bool { return other.task == d.task })
 		})
+		if r.reuses {
+			from = those(from, func(d jobDelivery) bool { return !d.handle.IsZero() || r.live(d) && !r.hasTwin(d) })
+		}
 		if len(from) > 0 {
 			some = append(some, pick(r.Rand, from...))
 		}
@@ -38,6 +41,9 @@ func (r *jobRun) someDeliveries(g *jobGroup) (some []jobDelivery) {
 
 func (r *jobRun) ackOf(d jobDelivery, signal consume.Signal) jobAck {
 	id := cmp.Or(pick(r.Rand, d.handle, d.handle, queend.ID{}), r.partitions[d.partition])
+	if r.reuses { // its id may mean another job too
+		id = cmp.Or(d.handle, id)
+	}
 	item := consume.AckItem{TxnID: []byte(d.id), Partition: id.String(), Signal: signal, DelayMS: -1}
 	if !d.under.IsZero() {
 		item.Lease = d.under.String()
@@ -73,7 +79,7 @@ func (r *jobRun) ack() {
 		if !r.ordered && r.oneIn(8) && !r.inBatch(d.task) { // that would split the ack of a batch into two calls
 			d.under = queend.ID{}
 		}
-		if !d.under.IsZero() || !r.doomed(d.task) {
+		if !d.under.IsZero() || !r.doomed(d.task) && !r.reuses {
 			acks = append(acks, r.ackOf(d, r.signal()))
 		}
 	}
@@ -160,6 +166,13 @@ func (r *jobRun) endBatches(jobs []*task, acks []jobAck) {
 
 func (r *jobRun) applyAck(a *jobAck, filed bool) {
 	r.require(filed == r.givesUp(a.task, a.item.Signal), "R26: the ack of %v has dlq %t", a.task, filed)
+	switch a.item.Signal {
+	case consume.Completed:
+	case consume.Retry:
+		a.life.endAttempt("postponed", a.item.Error, r.now)
+	default:
+		a.life.endAttempt("failed", a.item.Error, r.now)
+	}
 	switch {
 	case filed:
 		a.lastError = orText(a.item.Error, a.lastError)
@@ -169,7 +182,6 @@ func (r *jobRun) applyAck(a *jobAck, filed bool) {
 		a.life.complete(r.now, string(a.item.Result))
 	case a.cancelledAt() != 0: // which leaves it doomed
 		r.handBack(a.task, &consume.AckItem{Signal: consume.Retry})
-		a.life.pass(r.now, noRecord, cancelled)
 	default:
 		r.handBack(a.task, &a.item)
 	}
@@ -179,6 +191,10 @@ func (r *jobRun) applyAck(a *jobAck, filed bool) {
 func (r *jobRun) transaction() {
 	g, next := pick(r.Rand, r.groups...), r.newJob()
 	r.log("transaction")
+	if r.reuses { // a duplicate would roll it back
+		r.reuse(next, nil)
+		next.replaces = true
+	}
 	ops, valid := []consume.TxnOp{{Push: new(r.itemOf(next))}}, true
 	var acks []jobAck
 	var ended []*task
@@ -194,7 +210,7 @@ func (r *jobRun) transaction() {
 	if !valid {
 		return
 	}
-	r.store(next, got.Results[0].Partition)
+	r.accept(next, false, got.Results[0].MessageID, got.Results[0].Partition)
 	for i, a := range acks {
 		r.applyAck(&a, got.Results[1+i].DLQ)
 	}
@@ -270,7 +286,7 @@ func (r *jobRun) settle() {
 		allowed := applied && mayBeLate
 		r.require(allowed || applied == r.live(d), "SQ37: the receipt of %v gets %d", d.task, results[i])
 		if isLate := !r.running(d.task); applied && isLate && d.cancelledAt() != 0 {
-			d.life.pass(r.now, byID, cancelled)
+			d.life.finish(r.now, cancelled)
 		} else if applied && req.Changes[i].Complete {
 			d.life.complete(r.now, "")
 		}

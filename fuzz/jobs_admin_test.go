@@ -1,11 +1,13 @@
 package fuzz
 
 import (
+	"fmt"
 	"slices"
 
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/inspect"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -26,11 +28,18 @@ func (r *jobRun) restart() {
 // maintain flushes, merges, makes checkpoints and applies retention, which may remove only what the options allow.
 func (r *jobRun) maintain() {
 	r.log("maintain")
+	if r.reuses { // the round begins with that
+		r.fire()
+	}
 	r.timeOut()
 	r.must(r.h.b.Maintain())
 	r.must(r.h.followErasures())
 	r.followSweep()
-	r.archive.trim(r.now, r.keepResults)
+	idWindow := max(r.window, r.keepCompleted, r.h.TxnWindow) * second
+	if r.h.Offloads { // the ids of removed messages leave the node with them (OS21)
+		idWindow = r.window * second
+	}
+	r.archive.trim(r.now, r.keepResults, idWindow)
 	starts := map[string]queend.Offset{}
 	for _, j := range r.jobs {
 		if j.offset == 0 {
@@ -46,16 +55,19 @@ func (r *jobRun) maintain() {
 		owed := r.tasks(func(t *task) bool { return t.modelJob == j && r.owed(t) })
 		completed := outlived(r.keepCompleted) && len(owed) == 0
 		r.require(completed || outlived(r.retention), "P8: retention has removed %v", j)
-		r.remove(j, func(t *task) bool { return r.running(t) && !t.received })
+		r.remove(j, outcome.ByRetention, func(t *task) bool { return r.running(t) && !t.received })
 	}
 }
 
 // remove ends a job for every group, except where it keeps its lease (P9).
-func (r *jobRun) remove(j *modelJob, keepsLease func(*task) bool) {
+func (r *jobRun) remove(j *modelJob, cause outcome.Cause, keepsLease func(*task) bool) {
 	r.log("  removed %v", j)
-	for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && !keepsLease(t) }) {
-		r.passOver(t)
-		t.done = true
+	for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j }) {
+		if t.pending() || r.running(t) {
+			t.life.interrupt()
+		}
+		r.passOver(t, cause)
+		t.done = t.done || !keepsLease(t)
 	}
 	j.removed = true
 }
@@ -79,7 +91,7 @@ func (r *jobRun) purge() {
 	r.require(int(got.Messages) == len(purged), "A12: %d jobs are purged, want %d", got.Messages, len(purged))
 	for _, j := range old {
 		if slices.ContainsFunc(purged, func(other *modelJob) bool { return other.partition == j.partition }) {
-			r.remove(j, func(*task) bool { return false })
+			r.remove(j, outcome.ByPurge, func(*task) bool { return false })
 		}
 	}
 }
@@ -89,7 +101,6 @@ func (r *jobRun) seek() {
 	r.log("seek %s to %d", g.name, to-startTime)
 	_, err := shortcut.SeekQueue(r.h.ctx, r.h.b.Admin, state.DefaultTenant, g.name, jobQueue, admin.SeekTarget{At: to})
 	r.must(err)
-	r.archive.add(g.name, r.now)
 	r.beginAt(g, to)
 }
 
@@ -98,8 +109,11 @@ func (m *jobModel) beginAt(g *jobGroup, time int64) {
 	for _, t := range g.tasks {
 		if t.pushed >= time && !t.removed {
 			t.life.reopen()
-		} else if !t.removed {
-			m.passOver(t, skipped)
+		} else {
+			m.passOver(t, "")
+		}
+		if t.pushed >= time || !t.done {
+			t.life.interrupt()
 		}
 		t.taskState = taskState{done: t.removed || t.pushed < time}
 	}
@@ -115,9 +129,35 @@ func (r *jobRun) renewGroup() {
 	g.paused, g.limit, g.keyLimit, r.hasHeir = false, 0, 0, false
 	r.beginAt(g, 0)
 	for _, t := range g.tasks {
-		t.life.reopen()
+		t.life.forget()
 	}
+	g.registered = r.now
 	r.popWith(g, consume.PopRequest{Batch: 1, LeaseSeconds: 10})
+}
+
+// addGroup registers a group that gets all retained jobs, except those that are cancelled or for another group.
+func (r *jobRun) addGroup() {
+	if len(r.groups) > 2 || r.onlyWorkers {
+		return
+	}
+	g := &jobGroup{name: fmt.Sprint("late", len(r.groups)), registered: r.now}
+	r.log("add %s", g.name)
+	for _, j := range those(r.jobs, func(j *modelJob) bool { return j.only == nil }) {
+		r.addTask(g, j).done = j.removed
+	}
+	r.groups = append(r.groups, g)
+	r.popWith(g, consume.PopRequest{Batch: 1, LeaseSeconds: 10})
+}
+
+// restore goes on with a broker that is restored from the backup, which must change no job (OS14).
+func (r *jobRun) restore() {
+	r.hangUp()
+	r.advance(second) // until a shipment is due
+	r.maintain()
+	r.advance(second)
+	r.maintain()
+	r.log("restore")
+	r.must(r.h.restore())
 }
 
 // skip finishes the oldest job of a partition, and no other.
@@ -134,13 +174,10 @@ func (r *jobRun) skip() {
 	t := r.find(req.Group, req.Partition, got.Offset)
 	r.log("skip %s: %v", req.Group, t.modelJob)
 	r.require(t.pending() && t.offset <= some.offset, "A12: %v is skipped", t)
-	switch {
-	case t.cancelledAt() != 0:
-		t.life.pass(r.now, byID, cancelled)
-	case req.DeadLetter:
+	if req.DeadLetter && t.cancelledAt() == 0 {
 		r.giveUp(t, failed)
-	default:
-		t.life.pass(r.now, byOffset, skipped)
+	} else {
+		t.life.pass(r.now, skipped, "")
 	}
 	t.done = true
 }

@@ -19,6 +19,7 @@ type jobModel struct {
 	letters []*jobLetter
 
 	scheduled []*modelJob // they have no partition yet
+	unfired   []*modelJob // the last with each id that was cancelled then
 	archive   *archive
 }
 
@@ -31,7 +32,9 @@ type jobOptions struct {
 	lifetimes, filesExpired    bool
 	switches, limits, receives bool // the sequence has such commands
 	follows                    bool // it has commands about single jobs, and checks their states
+	reuses                     bool // with follows: it uses ids again, with replace and timers
 	maxRun, keepResults        int64
+	window                     int64 // of deduplication
 }
 
 type modelJob struct {
@@ -43,6 +46,14 @@ type modelJob struct {
 	only                *jobGroup // it was replayed to this group alone
 	removed             bool
 	cancels             map[string]int64 // their times, by group; "" stands for all
+
+	serial     int // is in the payload, and tells it from others with its id
+	ttl        int64
+	replaces   bool
+	first      *modelJob // before its first replay
+	replayedAt int64     // when a replay has last given it its id back
+	cancelled  *life     // if it has ended as a timer
+	modelTimer
 }
 
 func (j *modelJob) String() string { return fmt.Sprintf("%s@%s:%d", j.id, j.partition, j.offset) }
@@ -63,6 +74,7 @@ type jobGroup struct {
 	filtered, paused bool
 	limit, keyLimit  int // of running jobs; 0: none
 	tasks            []*task
+	registered       int64
 }
 
 // task is a job with its state for one group (P2).
@@ -75,6 +87,7 @@ type task struct {
 
 type taskState struct {
 	done                         bool
+	passed                       bool      // it is doomed, and the broker has moved past it
 	lease                        queend.ID // zero once an ack has ended it
 	received                     bool
 	claimed                      int64
@@ -100,11 +113,16 @@ func (m *jobModel) add(j *modelJob) {
 	m.jobs = append(m.jobs, j)
 	for _, g := range m.groups {
 		if j.only == nil || j.only == g {
-			t := &task{modelJob: j, group: g}
-			t.life = &life{facts: func() facts { return m.factsOf(t) }}
-			g.tasks = append(g.tasks, t)
+			m.addTask(g, j)
 		}
 	}
+}
+
+func (m *jobModel) addTask(g *jobGroup, j *modelJob) *task {
+	t := &task{modelJob: j, group: g}
+	t.life = &life{facts: func() facts { return m.factsOf(t) }}
+	g.tasks = append(g.tasks, t)
+	return t
 }
 
 // tasks returns those of all groups that pass a test.

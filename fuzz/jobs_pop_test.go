@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -70,7 +71,7 @@ func (r *jobRun) sendPop(g *jobGroup, req *consume.PopRequest) (res *consume.Pop
 	for _, m := range res.Messages {
 		t := r.find(g.name, m.Partition, m.Offset)
 		r.log("  %v, attempt %d, lease %v", t.modelJob, m.Attempt, res.LeaseID)
-		r.require(string(m.TxnID) == t.id, "%v has the id %s", t, m.TxnID)
+		r.require(string(m.TxnID) == t.id && bytes.Equal(m.Payload, t.payload()), "%v is %s: %s", t, m.TxnID, m.Payload)
 		r.require(r.offered(t, req) && !slices.Contains(got, t), "P2: %v is not deliverable", t)
 		overtakes := r.behind(t, func(x *task) bool { return r.owed(x) && !slices.Contains(got, x) })
 		r.require(!overtakes || t.givenBack, "P11: %v overtakes", t)
@@ -129,10 +130,11 @@ func (m *jobModel) deliver(t *task, req *consume.PopRequest, lease queend.ID) {
 	t.done, t.lease, t.until, t.received = req.AutoAck, lease, m.now+req.LeaseSeconds*second, req.Receive != nil
 	t.claimed = m.now
 	t.until = outlast(t.until, m.runLimit(t))
+	t.deliveries++
+	t.life.start(t.deliveries, m.now)
 	if req.AutoAck {
 		t.life.complete(m.now, "")
 	}
-	t.deliveries++
 	exempt := req.Pinned || t.received
 	t.counted = m.maxDeliveries > 0 || !exempt
 	if t.counted {

@@ -15,37 +15,50 @@ import (
 
 func (r *jobRun) newJob() *modelJob {
 	j := &modelJob{
-		id:     fmt.Sprintf("%08x", r.Uint32()),
-		pool:   pick(r.Rand, state.DefaultPartition, state.DefaultPartition, state.DefaultPartition, "acme/~"),
-		pushed: r.now, expires: math.MaxInt64, matches: !r.oneIn(3), cancels: map[string]int64{},
+		id:      fmt.Sprintf("%08x", r.Uint32()),
+		pool:    pick(r.Rand, state.DefaultPartition, state.DefaultPartition, state.DefaultPartition, "acme/~"),
+		matches: !r.oneIn(3), cancels: map[string]int64{},
 	}
 	if r.priorities {
 		j.priority = int32(r.number(0, 0, 0, 3, 9))
 	}
 	if r.lifetimes && r.oneIn(3) {
-		j.expires = r.now + r.number(1, 10, 100)*second
+		j.ttl = r.number(1, 10, 100)
 	}
+	if r.reuses && r.oneIn(6) {
+		j.pool = "beta/~"
+	}
+	r.serials++
+	j.serial = r.serials
 	return j
 }
 
 func (r *jobRun) itemOf(j *modelJob) produce.PushItem {
-	item := produce.PushItem{
-		Queue: jobQueue, Partition: j.pool, TxnID: []byte(j.id), Payload: fmt.Appendf(nil, `{"matches":%t}`, j.matches),
+	item := produce.PushItem{Queue: jobQueue, Partition: j.pool, TxnID: []byte(j.id), Payload: j.payload(), Replace: j.replaces}
+	item.Options.Priority, item.Options.TTLSeconds = j.priority, int32(j.ttl)
+	if j.due != 0 {
+		item.Delay = &produce.Delay{Micros: j.due - r.now}
 	}
-	item.Options.Priority = j.priority
-	if j.expires != math.MaxInt64 {
-		item.Options.TTLSeconds = int32((j.expires - r.now) / second)
-	}
-	r.log("push %s to %s: %+v, %s", j.id, j.pool, item.Options, item.Payload)
+	r.log("push %s to %s: %+v, %s, replace %t, delay %v", j.id, j.pool, item.Options, item.Payload, j.replaces, item.Delay)
 	return item
+}
+
+func (j *modelJob) payload() []byte {
+	return fmt.Appendf(nil, `{"matches":%t,"serial":%d}`, j.matches, j.serial)
 }
 
 // store adds a job to the model, at the end of the partition that the broker has named, if any.
 func (r *jobRun) store(j *modelJob, partition string) {
-	j.partition = cmp.Or(partition, j.pool)
-	j.offset = queend.Offset(len(those(r.jobs, func(other *modelJob) bool { return other.partition == j.partition })))
+	j.partition, j.pushed, j.expires = cmp.Or(partition, j.pool), r.now, math.MaxInt64
+	if j.offset = r.endOf(j.partition); j.ttl != 0 {
+		j.expires = r.now + j.ttl*second
+	}
 	r.log("  stored %v", j)
 	r.add(j)
+}
+
+func (m *jobModel) endOf(partition string) queend.Offset {
+	return queend.Offset(len(those(m.jobs, func(j *modelJob) bool { return j.partition == partition })))
 }
 
 // home is the partition that P1 gives a job.
@@ -65,7 +78,9 @@ func (r *jobRun) push() {
 		earlier := those(slices.Concat(r.jobs, jobs), func(j *modelJob) bool {
 			return !strings.HasPrefix(j.id, "dlq:")
 		})
-		if len(earlier) > 0 && !r.ordered && r.oneIn(8) {
+		if r.reuses {
+			r.reuse(j, jobs)
+		} else if len(earlier) > 0 && !r.ordered && r.oneIn(8) {
 			j.id = pick(r.Rand, earlier...).id
 		}
 		jobs, items = append(jobs, j), append(items, r.itemOf(j))
@@ -74,13 +89,12 @@ func (r *jobRun) push() {
 	r.must(err)
 	for i, j := range jobs {
 		got := results[i]
-		if slices.ContainsFunc(r.jobs, func(other *modelJob) bool { return other.id == j.id && other.pool == j.pool }) {
-			r.require(got.Status == produce.PushDuplicate, "P6: the duplicate %s gets %+v", j.id, got)
-			continue
+		want := r.accept(j, got.Status == produce.PushDuplicate, got.ID, got.Partition)
+		r.require(got.Status == want, "J11: job %d gets %+v, want %v", j.serial, got, want)
+		if want == produce.PushQueued {
+			r.require(got.Offset == j.offset, "%v gets %+v", j, got)
+			r.require(r.ordered || j.partition == j.home(), "P1: %v belongs in %s", j, j.home())
 		}
-		r.store(j, got.Partition)
-		r.require(got.Status == produce.PushQueued && got.Offset == j.offset, "%v gets %+v", j, got)
-		r.require(r.ordered || j.partition == j.home(), "P1: %v belongs in %s", j, j.home())
 	}
 }
 
@@ -91,22 +105,36 @@ func (r *jobRun) replay() {
 	}
 	i := r.IntN(len(r.letters))
 	l := r.letters[i]
+	if r.reuses && r.isContested(l.root().name()) {
+		return
+	}
 	// The group's filter could refuse it otherwise (G5).
 	to := deadletter.ReplayTarget{OnlyGroup: r.oneIn(2) || !l.matches}
 	r.log("replay %v, only to %s: %t", l.modelJob, l.group.name, to.OnlyGroup)
 	got, err := r.h.b.DeadLetters.ReplayByID(r.h.ctx, state.DefaultTenant, l.letterID, to, nil)
 	r.must(err)
+	r.require(got.Duplicate == r.isTaken(l), "J11: the replay gets %+v", got)
+	if got.Duplicate {
+		return
+	}
 	j := r.noteReplay(i, to.OnlyGroup, string(got.Push.TxnID), got.Partition)
-	r.require(!got.Duplicate && got.Push.Offset == j.offset, "the replay gets %+v", got)
+	r.require(got.Push.Offset == j.offset, "the replay gets %+v", got)
+}
+
+// isTaken reports whether another job has the id of a dead letter, and is unfinished (J11).
+func (m *jobModel) isTaken(l *jobLetter) bool {
+	isOther := func(t *task) bool { return t.root() != l.root() }
+	return len(withName(m.scheduled, l.root().name())) > 0 || slices.ContainsFunc(m.unfinished(l.root().name()), isOther)
 }
 
 // noteReplay replaces the i-th dead letter with a new job.
 func (r *jobRun) noteReplay(i int, onlyGroup bool, id, partition string) *modelJob {
 	l := r.letters[i]
 	j := &modelJob{
-		id: id, pool: l.pool, priority: l.priority, pushed: r.now, expires: math.MaxInt64, matches: l.matches,
+		id: id, pool: l.pool, priority: l.priority, matches: l.matches, serial: l.serial, first: l.root(),
 		cancels: map[string]int64{},
 	}
+	j.first.replayedAt = r.now
 	if onlyGroup {
 		j.only = l.group
 	}

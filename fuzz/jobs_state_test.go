@@ -3,18 +3,19 @@ package fuzz
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
+	"strings"
 
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/job"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
-// The commands and checks of the sequences that follow single jobs (J1 to J9).
+// The commands and checks of the sequences that follow single jobs (J1 to J10).
 
 func (j *modelJob) ref() job.Ref {
 	return job.Ref{Partition: j.pool, ID: []byte(j.id)}
@@ -28,16 +29,18 @@ func (t *task) cancelledAt() int64 {
 
 func (m *jobModel) factsOf(t *task) facts {
 	f := facts{
-		archive: m.archive, group: t.group.name, partition: t.partition, offset: t.offset,
-		pushed: t.pushed, expires: t.expires, oldUntil: m.now - retentionOf(m.keepResults),
-		cancelledAt: t.cancelledAt(), mayBePassed: m.doomed(t), removed: t.removed, unmatched: t.unmatched(),
-		hasExpired: t.expires <= m.now,
+		archive: *m.archive, partition: t.partition, offset: t.offset, pushed: t.pushed, registered: t.group.registered,
+		cancelledAt: t.cancelledAt(), removed: t.removed, hasExpired: t.expires <= m.now,
 	}
-	f.isFiled = slices.ContainsFunc(m.letters, func(l *jobLetter) bool { return l.life == t.life })
+	for _, l := range m.letters {
+		if l.life == t.life {
+			f.filedAs = l.state
+		}
+	}
 	switch {
 	case m.running(t):
 		f.lease, f.stages = t.lease, []job.State{running}
-	case !t.pending():
+	case !t.pending() || t.passed:
 	case t.deliveries > 0:
 		f.stages = []job.State{retrying}
 	default:
@@ -46,58 +49,77 @@ func (m *jobModel) factsOf(t *task) facts {
 	return f
 }
 
-// noteDoomed notes the outcomes that a pop may have written.
-func (m *jobModel) noteDoomed() {
-	for _, t := range m.tasks(m.doomed) {
-		m.archive.add(t.group.name, min(t.expires, cmp.Or(t.cancelledAt(), state.Never)))
-	}
-	for _, t := range m.tasks(func(t *task) bool { return t.removed && t.cancelledAt() != 0 }) {
-		if len(t.life.ends) == 0 { // a cursor may yet pass its offset
-			t.life.pass(m.now, noRecord, cancelled)
+// followDoomed ends the doomed jobs that the cursors have passed, because the rules do not say which pop does that.
+func (r *jobRun) followDoomed() {
+	for _, t := range r.tasks(func(t *task) bool { return r.doomed(t) && !t.removed && !t.passed }) {
+		switch t.passed = r.h.hasPassed(jobQueue, t.group.name, place{t.partition, t.offset}); {
+		case !t.passed:
+		case t.cancelledAt() != 0 || t.unmatched():
+			t.life.pass(r.now, skipped, "")
+		default:
+			t.life.finish(r.now, expired)
 		}
 	}
 }
 
-// passOver ends a job for which the group has not asked, by a seek or a removal. A pop may have passed it before.
-func (m *jobModel) passOver(t *task, ends ...job.State) {
-	f := m.factsOf(t)
-	switch {
-	case t.done:
-	case f.mayBePassed && !t.removed:
-		if f.cancelledAt != 0 && !f.unmatched && len(ends) > 0 {
-			t.life.pass(f.cancelledAt, byOffset, cancelled)
-			return
-		}
-		t.life.pass(t.pushed, noRecord, append(t.life.pendingStates(&f), ends...)...)
-	case f.cancelledAt != 0:
-		t.life.pass(m.now, noRecord, append(ends, cancelled)...)
-	case len(ends) > 0:
-		t.life.pass(m.now, byOffset, ends...)
+// passOver ends a job for which the group has not asked, by a seek or a removal.
+func (m *jobModel) passOver(t *task, cause outcome.Cause) {
+	if t.pending() && !t.passed {
+		t.life.pass(m.now, skipped, string(cause))
 	}
 }
 
 // verifyStates looks every job up for every group.
 func (r *jobRun) verifyStates() {
-	r.noteDoomed()
+	r.followDoomed()
+	names := r.names()
+	var refs []job.Ref
+	for _, n := range names {
+		refs = append(refs, n.ref())
+	}
+	byID := map[string][]job.Job{}
 	for _, g := range r.groups {
-		var refs []job.Ref
-		for _, j := range slices.Concat(r.jobs, r.scheduled) {
-			refs = append(refs, j.ref())
-		}
-		var got []job.Job
-		for some := range slices.Chunk(refs, 1000) {
-			page, err := r.h.lookUp(scopeOf(jobQueue, g.name), some...)
-			r.must(err)
-			got = append(got, page...)
-		}
-		for i, j := range slices.Concat(r.jobs, r.scheduled) {
-			_, err := choose(r.answers(g, j), &got[i])
-			r.require(err == nil, "%v for %s: %v", j, g.name, err)
+		got, err := r.h.lookUp(scopeOf(jobQueue, g.name), refs...)
+		r.must(err)
+		for i, n := range names {
+			r.verifyJob(g, n, &got[i])
+			byID[n.id] = append(byID[n.id], got[i])
 		}
 		if r.oneIn(10) {
-			r.must(r.h.verifyListings(scopeOf(jobQueue, g.name), got))
+			r.must(r.h.verifyListings(scopeOf(jobQueue, g.name), got, r.lives(g)))
 		}
 	}
+	pushed := those(names, func(n jobName) bool { return !strings.HasPrefix(n.id, "dlq:") })
+	if r.reuses && len(pushed) > 0 {
+		id := pick(r.Rand, pushed...).id
+		r.verifySearch(id, byID[id])
+	}
+}
+
+// verifyJob compares a look-up with the model, and returns the task that it is about, if any.
+func (r *jobRun) verifyJob(g *jobGroup, n jobName, got *job.Job) *task {
+	a, err := choose(r.answers(g, n), got)
+	r.require(err == nil, "%v for %s: %v", n, g.name, err)
+	i := slices.IndexFunc(g.tasks, func(t *task) bool { return t.life == a.of })
+	if i < 0 || a.state == unknown {
+		return nil
+	}
+	if !r.switches { // an ordered queue records no attempts
+		err = verifyHistory(got.History, g.attemptsAt(a.of), a.of)
+		r.require(err == nil, "%v for %s: %v", n, g.name, err)
+	}
+	return g.tasks[i]
+}
+
+// attemptsAt returns the attempts at all messages of a job, the oldest first.
+func (g *jobGroup) attemptsAt(l *life) (all []*attempt) {
+	for _, t := range g.tasks {
+		if cmp.Or(t.life.first, t.life) == cmp.Or(l.first, l) {
+			all = append(all, t.life.attempts...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *attempt) int { return cmp.Compare(a.startedAt, b.startedAt) })
+	return all
 }
 
 func (g *jobGroup) taskOf(j *modelJob) *task {
@@ -107,32 +129,30 @@ func (g *jobGroup) taskOf(j *modelJob) *task {
 	return nil
 }
 
-func (r *jobRun) answers(g *jobGroup, j *modelJob) []answer {
-	switch t := g.taskOf(j); {
-	case t != nil:
-		return t.life.answers()
-	case j.partition != "" && j.removed: // it was replayed to another group
-		return []answer{{state: done}, {state: unknown}}
-	case j.partition != "":
-		return []answer{{state: skipped}}
-	case j.removed && j.cancels[""] <= r.archive.horizon:
-		return []answer{{state: cancelled}, {state: unknown}}
-	case j.removed || j.cancels[g.name] != 0:
-		return []answer{{state: cancelled}}
+// lifeOf also has a life for a job that was replayed to another group.
+func (m *jobModel) lifeOf(g *jobGroup, j *modelJob) *life {
+	if t := g.taskOf(j); t != nil {
+		return t.life
 	}
-	return []answer{{state: scheduled}}
+	return &life{facts: func() facts { return m.factsOf(&task{modelJob: j, group: g, taskState: taskState{done: true}}) }}
 }
 
-// follow returns a job as the broker has it, and the task that this is about, if any.
+// lives returns those of all jobs of a group that are not scheduled.
+func (m *jobModel) lives(g *jobGroup) (all []*life) {
+	for _, j := range m.jobs {
+		all = append(all, m.lifeOf(g, j))
+	}
+	for _, j := range m.unfired {
+		all = append(all, j.cancelled)
+	}
+	return all
+}
+
+// follow returns the job with an id as the broker has it, and the task that this is about, if any.
 func (r *jobRun) follow(g *jobGroup, j *modelJob) (job.Job, *task) {
 	got, err := r.h.lookUp(scopeOf(jobQueue, g.name), j.ref())
 	r.must(err)
-	a, err := choose(r.answers(g, j), &got[0])
-	r.require(err == nil, "%v for %s: %v", j, g.name, err)
-	if i := slices.IndexFunc(g.tasks, func(t *task) bool { return t.life == a.of }); i >= 0 {
-		return got[0], g.tasks[i]
-	}
-	return got[0], nil
+	return got[0], r.verifyJob(g, j.name(), &got[0])
 }
 
 // someJob prefers the jobs that are under way.
@@ -154,12 +174,9 @@ func (r *jobRun) someJob() *modelJob {
 // schedule pushes a job that only a retry fires within the sequence.
 func (r *jobRun) schedule() {
 	j := r.newJob()
-	j.expires, j.priority = math.MaxInt64, 0
-	item := r.itemOf(j)
-	item.Delay = &produce.Delay{Micros: 80 * state.Day}
-	got, err := r.h.b.Producer.Push(r.h.ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
-	r.require(err == nil && got[0].Status == produce.PushScheduled, "a delayed push gets %+v (error: %v)", got, err)
-	r.scheduled = append(r.scheduled, j)
+	j.ttl, j.priority, j.due = 0, 0, r.now+80*state.Day
+	got, err := r.h.b.Producer.Push(r.h.ctx, nil, state.DefaultTenant, nil, []produce.PushItem{r.itemOf(j)})
+	r.require(err == nil && got[0].Status == r.accept(j, false, got[0].ID, ""), "it gets %+v (error: %v)", got, err)
 }
 
 func (r *jobRun) cancel() {
@@ -173,48 +190,69 @@ func (r *jobRun) cancel() {
 	}
 	r.log("cancel %v for %q", j, name)
 	want := map[string]job.State{}
-	var changes []func()
+	var open []*task
+	next := "" // the timer that a group sees
 	for _, g := range groups {
 		before, t := r.follow(g, j)
 		if before.State == unknown {
 			continue
 		}
-		want[g.name] = before.State
-		if !before.State.Final() && before.State != running {
-			want[g.name] = cancelled
+		want[g.name], next = before.State, cmp.Or(before.Timer, next)
+		if t != nil && !before.State.Final() {
+			open = append(open, t)
 		}
-		changes = append(changes, func() { r.noteCancel(j, t, &before, name) })
 	}
 	got, err := r.h.b.Jobs.Cancel(r.h.ctx, scopeOf(jobQueue, name), j.ref())
 	if len(want) == 0 {
 		r.must(wantRefusal("cancel", err, engine.CodeNotFound))
 		return
 	}
-	r.must(err)
-	for i := range got {
-		r.require(got[i].State == want[got[i].Group], "J6: the cancel gets %+v, want %v", got[i], want)
+	for _, t := range open {
+		r.cancelMessage(t, name)
 	}
-	for _, change := range changes {
-		change()
+	r.cancelTimers(j.name(), name, next)
+	r.must(err)
+	r.followDoomed()
+	for i := range got {
+		g := r.groups[slices.IndexFunc(r.groups, func(g *jobGroup) bool { return g.name == got[i].Group })]
+		_, err := choose(r.answers(g, j.name()), &got[i])
+		r.require(err == nil, "J6: the cancel for %s: %v", g.name, err)
+		isScheduled := want[g.name] == scheduled
+		r.require(!isScheduled || got[i].State == cancelled, "J6: the cancel gets %+v, want it cancelled", got[i])
 	}
 }
 
-// noteCancel applies a cancel to the job of one group. t is nil for a scheduled job, or one of another group.
-func (r *jobRun) noteCancel(j *modelJob, t *task, before *job.Job, group string) {
-	if t != nil {
-		j = t.modelJob
-	}
-	switch {
-	case before.Timer != "" && group == "":
-		j.removed, j.cancels[""] = true, r.now
-		r.archive.add("", r.now)
-	case before.Timer != "":
-		j.cancels[group] = r.now
-	case before.State.Final():
-	case j.expires <= r.now && !j.removed: // other groups find it expired
-		j.cancels[before.Group] = cmp.Or(j.cancels[before.Group], r.now)
-	default:
+// cancelMessage cancels an unfinished job for a group, or for all, with the messages that it had before a replay.
+func (r *jobRun) cancelMessage(t *task, group string) {
+	for _, j := range those(r.jobs, func(j *modelJob) bool { return r.isEarlier(t, j) }) {
 		j.cancels[group] = cmp.Or(j.cancels[group], r.now)
+	}
+	if t.expires <= r.now && !t.removed { // other groups find it expired
+		group = t.group.name
+	}
+	if t.removed && t.life.end.state != cancelled { // but running, so that it has an end already
+		t.life.finish(r.now, cancelled)
+	}
+	t.cancels[group] = cmp.Or(t.cancels[group], r.now)
+}
+
+// isEarlier reports whether a message is another one of the job of a task, and retained.
+func (r *jobRun) isEarlier(t *task, j *modelJob) bool {
+	other := t.group.taskOf(j)
+	return other != nil && other != t && !j.removed && cmp.Or(other.life.first, other.life) == cmp.Or(t.life.first, t.life)
+}
+
+// cancelTimers cancels those with an id. The one that a look-up has shown ends as cancelled.
+func (r *jobRun) cancelTimers(n jobName, group, next string) {
+	for _, j := range withName(r.scheduled, n) {
+		switch {
+		case group != "":
+			j.cancels[group] = r.now
+		case j.timerKey == next:
+			r.cancelTimer(j)
+		default:
+			r.dropTimer(j)
+		}
 	}
 }
 
@@ -234,7 +272,7 @@ func (r *jobRun) followSweep() {
 			r.require(stays == mustStay || stays == mayStay, "J6: the cancel of %v for %q stays: %t", j, group, stays)
 			if !stays {
 				for _, t := range those(tasks, r.doomed) {
-					r.passOver(t, skipped)
+					r.passOver(t, "")
 					t.done = true
 				}
 				delete(j.cancels, group)
@@ -249,7 +287,7 @@ func (r *jobRun) followSweep() {
 
 func (r *jobRun) retry() {
 	j, g := r.someJob(), pick(r.Rand, r.groups...)
-	if j == nil {
+	if j == nil || r.reuses && r.isContested(j.root().name()) {
 		return
 	}
 	before, t := r.follow(g, j)
@@ -258,19 +296,25 @@ func (r *jobRun) retry() {
 	switch {
 	case before.State == unknown:
 		r.must(wantRefusal("retry", err, engine.CodeNotFound))
+	case before.State == scheduled && len(r.unfinished(j.name())) > 0:
+		r.must(wantRefusal("retry", err, engine.CodeConflict))
+		r.timerWithKey(before.Timer).waitsBy = r.now + maxFollowDelay
 	case before.State == scheduled:
 		r.must(err)
-		r.scheduled = slices.DeleteFunc(r.scheduled, func(other *modelJob) bool { return other == j })
-		j.pushed = r.now
-		r.store(j, got.Current.Partition)
+		j = r.timerWithKey(before.Timer)
+		r.noteFired(j, j.home())
 	case before.State == retrying:
 		r.must(err)
 		t.until = min(t.until, r.now)
 		r.advance(millisecond) // as in release
 	case !before.DeadLetter.IsZero():
-		r.must(err)
 		i := slices.IndexFunc(r.letters, func(l *jobLetter) bool { return l.letterID == before.DeadLetter })
 		r.require(i >= 0 && r.letters[i].life == t.life, "%v has the dead letter %v", t, before.DeadLetter)
+		if r.isTaken(r.letters[i]) {
+			r.must(wantRefusal("retry", err, engine.CodeConflict))
+			return
+		}
+		r.must(err)
 		r.noteReplay(i, true, string(got.Current.ID), got.Current.Partition)
 	default:
 		r.must(wantRefusal("retry", err, engine.CodeConflict))
@@ -279,22 +323,41 @@ func (r *jobRun) retry() {
 
 func (r *jobRun) report() {
 	for _, d := range r.someDeliveries(pick(r.Rand, r.groups...)) {
+		if r.hasTwin(d) {
+			continue
+		}
 		text := fmt.Sprint(len(r.trace))
 		r.log("progress %s of %v under %v", text, d.modelJob, d.under)
 		report := job.Report{Scope: scopeOf(jobQueue, ""), Ref: d.ref(), Lease: d.under.String()}
 		report.Progress = []byte(text)
 		isCancelled, err := r.h.b.Jobs.SetProgress(r.h.ctx, report)
-		if d.removed && refusal(err) == engine.CodeConflict { // its id may be gone too
-			continue
-		}
-		if !r.live(d) {
+		isNameless := d.removed && d.pushed <= r.archive.idHorizon && err != nil
+		if !r.live(d) || isNameless {
 			r.must(wantRefusal("progress", err, engine.CodeConflict))
 			continue
 		}
 		r.must(err)
 		r.require(isCancelled == (d.cancelledAt() != 0), "J6: the progress of %v is told %t", d.task, isCancelled)
 		d.life.progress, d.life.reporter, d.life.reportedAt = text, d.under, r.now
+		if r.reuses {
+			r.writeLog(d, report)
+		}
 	}
+}
+
+// hasTwin reports whether a lease holds another job that the id of a delivery may mean.
+func (r *jobRun) hasTwin(d jobDelivery) bool {
+	return slices.ContainsFunc(d.group.tasks, func(t *task) bool {
+		return t != d.task && (t.name() == d.name() || t.root().name() == d.root().name()) && r.holds(t, d.under)
+	})
+}
+
+// writeLog adds lines to the log of a running job, now and then more than it has room for (J10).
+func (r *jobRun) writeLog(d jobDelivery, held job.Report) {
+	lines := []string{fmt.Sprint(len(r.trace)), strings.Repeat("x", pick(r.Rand, 0, 10, 10, 40<<10)), "end"}
+	stored, _, err := r.h.b.Jobs.Log(r.h.ctx, held, lines)
+	want := d.life.lastAttempt().addLog(lines, r.now)
+	r.require(err == nil && stored == want, "J10: %d lines are stored, want %d (error: %v)", stored, want, err)
 }
 
 func (m *jobModel) runLimit(t *task) int64 {

@@ -1,6 +1,8 @@
 package fuzz
 
 import (
+	"slices"
+
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -16,9 +18,7 @@ func (r *jobRun) takeOver() {
 		return
 	}
 	r.log("%s takes over", heirName)
-	renameKey(r.archive.oldest, g.name, heirName)
-	renameKey(r.archive.doubted, g.name, heirName)
-	for _, j := range r.jobs {
+	for _, j := range slices.Concat(r.jobs, r.scheduled) {
 		renameKey(j.cancels, g.name, heirName)
 	}
 	g.name = heirName

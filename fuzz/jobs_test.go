@@ -32,6 +32,7 @@ type jobRun struct {
 	handed     []jobDelivery // all so far
 	poll       *jobPoll
 	trace      []string
+	serials    int
 
 	onlyWorkers bool // see takeOver
 	hasHeir     bool // the broker knows that workers without a group mean the named one
@@ -47,6 +48,19 @@ func TestJobsFollowTheirRules(t *testing.T) {
 			commands /= 2
 		}
 		if err := runJobs(seed, commands, follows, erases(seed), func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	})
+}
+
+// TestAnIDNamesOneJob does the same with sequences that use ids again, and go on from a restored backup now and then.
+func TestAnIDNamesOneJob(t *testing.T) {
+	t.Parallel()
+	length := min(setting(t, "QUEEND_OPS", 75), maxJobCommands)
+	forSeeds(t, 100, func(seed uint64) {
+		r := &jobRun{}
+		r.reuses = true
+		if err := r.run(seed, length, true, erases(seed), func(*jobModel) {}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	})
@@ -101,11 +115,15 @@ func TestAJobThatIsHeldBackShows(t *testing.T) {
 const maxJobCommands = 600
 
 func runJobs(seed uint64, length int, follows, erasing bool, mislead func(*jobModel)) error {
-	r := &jobRun{Rand: rand.New(rand.NewPCG(seed, 1)), partitions: map[string]queend.ID{}}
-	r.archive, r.onlyWorkers = newArchive(), seed%5 == 4
+	return new(jobRun).run(seed, length, follows, erasing, mislead)
+}
+
+func (r *jobRun) run(seed uint64, length int, follows, erasing bool, mislead func(*jobModel)) error {
+	r.Rand, r.partitions = rand.New(rand.NewPCG(seed, 1)), map[string]queend.ID{}
+	r.archive, r.onlyWorkers = &archive{}, seed%5 == 4
 	s := newSetup(r.Rand)
 	s.Jobs, s.Erases = follows, erasing
-	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0, seed%20 == 0
+	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0 || r.reuses && seed%5 == 0, seed%20 == 0
 	return with(s, func(h *harness) (err error) {
 		defer func() {
 			if p := recover(); p != nil {
@@ -143,6 +161,12 @@ func (r *jobRun) commands() []func() {
 	}
 	if r.follows {
 		all = append(all, r.cancel, r.cancel, r.cancel, r.cancel, r.retry, r.retry, r.report, r.report, r.schedule)
+	}
+	if r.reuses {
+		all = append(all, r.setTimer, r.setTimer, r.fire, r.fire, r.fire, r.transaction, r.retry, r.report, r.addGroup)
+	}
+	if r.reuses && r.h.Bucket && !r.h.Offloads {
+		all = append(all, r.restore)
 	}
 	if r.h.Erases {
 		all = append(all, r.erase)
@@ -206,11 +230,15 @@ func (r *jobRun) create() {
 	r.jobOptions = jobOptions{
 		retryLimit: r.number(0, 1, 3, 20), maxDeliveries: r.number(0, 0, 0, 2), backoff: r.number(0, 2, 3600),
 		delayed: r.number(0, 0, 0, 3), retention: r.number(0, 0, 20), keepCompleted: r.number(0, 1),
+		reuses: r.reuses, window: 30 * 86400,
 		lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
 		switches: r.oneIn(3), limits: r.oneIn(2), receives: r.oneIn(2), priorities: r.oneIn(2),
 	}
 	if r.onlyWorkers {
 		r.receives, r.switches = false, false
+	}
+	if r.reuses {
+		r.switches, r.window = false, r.number(1, 1, 10, 3600)
 	}
 	if r.h.Jobs {
 		r.follows, r.keepResults = true, r.number(0, 5, 60, 3600)
@@ -228,7 +256,7 @@ func (r *jobRun) create() {
 		{Name: "retentionEnabled", Bool: true},
 		{Name: "retentionSeconds", Int: r.retention},
 		{Name: "completedRetentionSeconds", Int: r.keepCompleted},
-		{Name: "dedupWindowSeconds", Int: 30 * 86400},
+		{Name: "dedupWindowSeconds", Int: r.window},
 		{Name: "maxRunSeconds", Int: r.maxRun},
 		{Name: "resultRetentionSeconds", Int: r.keepResults},
 		{Name: "deadLetterQueue", Bool: true},
@@ -322,13 +350,14 @@ func (r *jobRun) verifyCounts(g *jobGroup) {
 // jobLetter is a dead letter, with the state in which its job was given up.
 type jobLetter struct {
 	task
+	state    job.State
 	letterID queend.ID // zero until the broker has listed it
 }
 
 func (r *jobRun) giveUp(t *task, end job.State) {
 	r.require(t.cancelledAt() == 0, "J6: %v is cancelled, and becomes a dead letter", t)
-	t.life.pass(r.now, byID, end)
-	r.letters = append(r.letters, &jobLetter{task: *t})
+	t.life.finish(r.now, end)
+	r.letters = append(r.letters, &jobLetter{task: *t, state: end})
 	t.done = true
 }
 

@@ -23,134 +23,123 @@ const (
 	expired   job.State = "expired"
 	cancelled job.State = "cancelled"
 	skipped   job.State = "skipped"
-	done      job.State = "done"
 	unknown   job.State = ""
 )
 
-var jobStates = []job.State{
-	scheduled, waiting, running, retrying, completed, failed, expired, cancelled, skipped, done,
-}
-
 // archive says which records of a queue may have been removed (J2, J5).
 type archive struct {
-	horizon int64            // those until this time
-	raised  int64            // when resultRetentionSeconds was last raised
-	oldest  map[string]int64 // the first unusual outcome of each group; "" stands for all
-	doubted map[string]int64 // the messages of each group that were pushed until this time may be done
+	horizon   int64 // the ends until this time
+	idHorizon int64 // the ids of removed messages that were pushed until this time
 }
-
-func newArchive() *archive { return &archive{oldest: map[string]int64{}, doubted: map[string]int64{}} }
 
 func retentionOf(seconds int64) int64 { return cmp.Or(seconds*second, state.Day) }
 
 // trim follows a round of retention, whose records are ahead of the clock.
-func (a *archive) trim(now, seconds int64) {
+func (a *archive) trim(now, seconds, idWindow int64) {
 	a.horizon = max(a.horizon, now-retentionOf(seconds)+millisecond)
+	a.idHorizon = max(a.idHorizon, now-idWindow+millisecond)
 }
 
-func (a *archive) add(group string, at int64) {
-	a.oldest[group] = min(cmp.Or(a.oldest[group], at), at)
+// ending is how a group has passed a message.
+type ending struct {
+	state      job.State
+	at         int64
+	hasOwn     bool // it has an entry of its own, which outlasts the id of its message
+	result     string
+	cause      string // of a removal
+	isReplayed bool   // a dead letter of the message has been replayed since
 }
-
-func (a *archive) doubt(group string, until int64) { a.doubted[group] = max(a.doubted[group], until) }
-
-// mayBeDone reports whether J2 allows that state for a retained message without a record.
-func (a *archive) mayBeDone(f *facts) bool {
-	hasLost := func(group string) bool { return a.oldest[group] != 0 && a.oldest[group] <= a.horizon }
-	isOld := f.pushed <= max(f.oldUntil+millisecond, a.raised)
-	mayBeGone := isOld && slices.ContainsFunc([]string{f.group, ""}, hasLost)
-	isAnticipated := f.isEarly && a.doubted[f.group] != 0
-	return mayBeGone || f.conflates || f.pushed <= a.doubted[f.group] || isAnticipated
-}
-
-// record says what the end of a job leaves behind.
-type record int
-
-const (
-	noRecord record = iota
-	byOffset        // it is found only through the message's id
-	byID
-)
 
 // life is the history of one message for the groups with one name.
 type life struct {
 	facts func() facts
 
-	ends    []job.State // how it was passed; several if the rules leave that open
-	endedAt int64
-	record  record
-	result  string
-
-	delivered, reopened bool
-	freedBy             int // the last command whose position has ended its lease or made it pending again
+	end       ending // the last; it does not count while the message is pending again
+	delivered bool
+	attempts  []*attempt
 
 	progress   string
 	reporter   queend.ID // the lease
 	reportedAt int64
 	erasedAt   int64 // its values until then go with the scrub
+	reopened   bool
 
 	first, replay *life // before its first replay, and after its last
 	replayedAt    int64
-	tangled       bool // the message has also been pending since
+	mayBeUnlinked bool // the retention of that replay has been over
 }
 
 // facts are what a model knows of a message now.
 type facts struct {
-	*archive
-	group, partition   string
-	offset             queend.Offset
-	pushed, expires    int64
-	oldUntil           int64 // what was pushed until then is older than resultRetentionSeconds
-	cancelledAt        int64
-	lease              queend.ID   // that holds it
-	stages             []job.State // if it is pending
-	mayBePassed        bool        // although it is pending for the model
-	removed, conflates bool
-	unmatched, isFiled bool
-	isEarly            bool // it was pushed before its group's start
-	hasExpired         bool
+	archive
+	partition   string
+	offset      queend.Offset
+	pushed      int64
+	registered  int64 // when its group was
+	cancelledAt int64
+	lease       queend.ID   // that holds it
+	stages      []job.State // if it is pending
+	filedAs     job.State   // if it has a dead letter
+	removed     bool
+	hasExpired  bool
 }
 
-func (l *life) pass(at int64, r record, ends ...job.State) {
-	l.ends, l.endedAt, l.record, l.result = ends, at, r, ""
-	f := l.facts()
-	if r != noRecord && ends[0] != completed {
-		f.add(f.group, at)
+func stateOfLetter(text string) job.State {
+	if text == "expired" {
+		return expired
 	}
+	return failed
+}
+
+// pass ends a message that has no entry of its own, unless it is cancelled (J6).
+func (l *life) pass(at int64, state job.State, cause string) {
+	if l.facts().cancelledAt != 0 {
+		l.finish(at, cancelled)
+		return
+	}
+	l.end = ending{state: state, at: at, cause: cause}
+}
+
+// finish ends a message with an entry of its own.
+func (l *life) finish(at int64, state job.State) {
+	l.end = ending{state: state, at: at, hasOwn: true}
 }
 
 func (l *life) complete(at int64, result string) {
-	l.pass(at, noRecord, completed)
-	if result != "" {
-		l.record, l.result = byID, result
-	}
+	l.end = ending{state: completed, at: at, hasOwn: result != "", result: result}
+	l.endAttempt("completed", "", at)
 }
 
 // redact follows the end of an erasure (OS42).
 func (l *life) redact(until int64) {
-	if l.endedAt <= until {
-		l.result = ""
+	if l.end.at <= until {
+		l.end.result = ""
 	}
 	if l.reportedAt <= until {
 		l.progress = ""
 	}
+	for _, a := range l.attempts {
+		if a.isErased = a.startedAt <= until; a.isErased {
+			a.log = nil
+		}
+	}
 }
 
 // reopen follows a seek that makes the message pending, or leaves it so.
-func (l *life) reopen() {
-	l.ends, l.record, l.result, l.delivered, l.reopened, l.tangled = nil, noRecord, "", false, true, true
+func (l *life) reopen() { l.delivered, l.reopened = false, true }
+
+// forget follows the deletion of the group.
+func (l *life) forget() {
+	l.reopen()
+	l.end, l.replay, l.attempts = ending{}, nil, nil
 }
 
 // link follows the replay of a dead letter into its own queue.
 func (l *life) link(to *life, now int64) {
-	f := l.facts()
-	f.add(f.group, now)
 	to.first = cmp.Or(l.first, l)
-	for _, from := range []*life{to.first, l} {
-		mayBeForgotten := from != l && l.facts().pushed <= f.horizon
-		from.tangled = mayBeForgotten || len(from.facts().stages) > 0
-		from.replay, from.replayedAt = to, now
-	}
+	to.first.replay, to.first.replayedAt, to.first.mayBeUnlinked = to, now, l != to.first && to.first.mayBeUnlinked
+	l.replay, l.replayedAt = to, now
+	l.end.isReplayed, to.first.end.isReplayed = true, true
 }
 
 // answer is a state that a look-up may give, with the message that it is about, if any.
@@ -171,15 +160,17 @@ func (a answer) isOver() bool { return a.state == unknown || a.state.Final() }
 
 func (l *life) answers() (all []answer) {
 	f := l.facts()
-	mayBePassed := len(f.stages) == 0 || f.mayBePassed
-	if l.replay != nil && mayBePassed {
+	if l.replay != nil {
+		l.mayBeUnlinked = l.replayedAt <= f.horizon && (l.mayBeUnlinked || l.replay.mayBeForgotten())
+	}
+	switch {
+	case len(f.stages) > 0:
+	case l.end.isReplayed && l.mayBeUnlinked:
+		return append(l.replay.answers(), answer{cmp.Or(f.filedAs, unknown), l})
+	case l.end.isReplayed:
+		return l.replay.answers()
+	case l.replay != nil && l.end.at <= f.horizon: // it has run again after a seek, and the link outlasts that end
 		all = l.replay.answers()
-		isNeeded := !l.replay.reopened && l.replay.replay == nil && !all[0].state.Final() && len(all) == 1
-		isKept := isNeeded || l.replayedAt > f.horizon
-		if isKept && !l.tangled {
-			return all
-		}
-		all = append(all, answer{done, l})
 	}
 	for _, state := range l.states(&f) {
 		all = append(all, answer{state, l})
@@ -187,69 +178,83 @@ func (l *life) answers() (all []answer) {
 	return all
 }
 
+// states returns the true state of a message, and then what is left of it once its retention is over (J2).
 func (l *life) states(f *facts) []job.State {
-	switch {
-	case !f.lease.IsZero() && f.removed: // its id may be gone too
+	switch isPending := len(f.stages) > 0; {
+	case !f.lease.IsZero() && f.removed && f.pushed <= f.idHorizon:
 		return []job.State{running, unknown}
 	case !f.lease.IsZero():
 		return []job.State{running}
-	case len(f.stages) > 0:
-		return l.pendingStates(f)
+	case isPending && f.cancelledAt != 0:
+		return []job.State{cancelled}
+	case isPending && f.hasExpired:
+		return []job.State{expired}
+	case isPending:
+		return f.stages
+	case l.end.state == "" && f.filedAs != "": // by a group with the same name
+		return []job.State{f.filedAs}
+	case l.end.state == "" && f.removed: // it has never been a job of the group
+		return []job.State{skipped, unknown}
 	}
-	all := slices.Clone(l.ends)
-	if len(all) == 0 && !f.removed { // by the start or the filter of the group, or by a reservation
-		all = append(all, skipped)
+	end := cmp.Or(l.end, ending{state: skipped, at: max(f.pushed, f.registered)}) // by its start, or a reservation
+	isNameless := f.removed && !end.hasOwn && f.pushed <= f.idHorizon
+	if end.at <= f.horizon || isNameless {
+		return []job.State{end.state, cmp.Or(f.filedAs, unknown)}
 	}
-	isKept := l.record != noRecord && l.endedAt > f.horizon
-	staysFiled := f.isFiled && l.record != noRecord && slices.Contains([]job.State{failed, expired}, all[0])
-	if staysFiled && isKept {
-		return all
+	return []job.State{end.state}
+}
+
+// holder is a job that has taken an id: by its push, by a replay, or by the cancel of its timer.
+type holder struct {
+	*life
+	tookAt int64
+}
+
+// cancelledTimer returns the life of a job that has never been a message.
+func cancelledTimer(at int64, a *archive) *life {
+	l := &life{facts: func() facts { return facts{archive: *a, removed: true, offset: queend.NoOffset} }}
+	l.finish(at, cancelled)
+	return l
+}
+
+// named returns the answers for an id (J1), given its holders in the order of their pushes, and its next timers. Only
+// a job queue notes when an id passes from a job that may yet end to another.
+func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
+	if len(holders) == 0 && len(timers) == 0 {
+		return []answer{{state: unknown}}
 	}
-	if f.isFiled && !isKept { // of an earlier round
-		all = append(all, l.filedAs(f)...)
+	last := 0
+	for i, h := range holders {
+		if h.tookAt >= holders[last].tookAt {
+			last = i
+		}
+		all = append(all, slices.DeleteFunc(h.answers(), answer.isOver)...)
 	}
+	isUnfinished := func(h holder) bool { return !slices.ContainsFunc(h.answers(), answer.isOver) }
+	messages := those(holders, func(h holder) bool { return h.facts().offset != queend.NoOffset })
 	switch {
-	case staysFiled && l.replay == nil:
-	case isKept && f.removed && l.record == byOffset:
-		all = append(all, done, unknown)
-	case isKept:
-	case f.removed:
-		all = append(all, done, unknown)
-	case f.mayBeDone(f):
-		all = append(all, done)
+	case len(messages) > 0 && (isUnfinished(messages[len(messages)-1]) || isUnfinished(holders[last])):
+		return all
+	case len(timers) > 0:
+		return append(all, timers...)
 	}
-	return all
-}
-
-// filedAs returns the states of a dead letter whose message has been delivered again since.
-func (l *life) filedAs(f *facts) []job.State {
-	if !l.reopened || f.oldest[f.group] > f.horizon {
-		return nil
-	}
-	return []job.State{failed, expired}
-}
-
-func (l *life) pendingStates(f *facts) []job.State {
-	all, since := slices.Clone(f.stages), f.pushed
-	if f.cancelledAt != 0 {
-		all, since = []job.State{cancelled}, f.cancelledAt
-	} else if f.hasExpired {
-		all, since = []job.State{expired}, f.expires
-	}
-	if !f.mayBePassed {
+	h := holders[last]
+	all = append(all, those(h.answers(), answer.isOver)...)
+	if !h.mayBeForgotten() {
 		return all
 	}
-	if f.unmatched {
-		all = append(all, skipped)
-	}
-	mayBeGone := since <= f.horizon || f.unmatched
-	if mayBeGone && f.mayBeDone(f) {
-		all = append(all, done)
-	}
-	if mayBeGone && f.isFiled {
-		all = append(all, l.filedAs(f)...)
-	}
-	return all
+	earlier := those(holders, func(other holder) bool {
+		endsUnnoticed := other.end.at >= h.tookAt && (other.reopened || !isJobQueue)
+		return other != h && (h.tookAt <= h.facts().horizon || endsUnnoticed)
+	})
+	return append(all, named(earlier, nil, isJobQueue)...)
+}
+
+// mayBeForgotten reports whether the retention of a job is over, so that at most its dead letter is left.
+func (l *life) mayBeForgotten() bool {
+	f := l.facts()
+	return slices.ContainsFunc(l.answers(), func(a answer) bool { return a.state == unknown }) ||
+		f.filedAs != "" && l.end.at <= f.horizon
 }
 
 // choose returns the answer that a look-up has given.
@@ -279,11 +284,14 @@ func choose(all []answer, got *job.Job) (answer, error) {
 
 // verifyValues checks J4 and J5.
 func (l *life) verifyValues(f *facts, got *job.Job) error {
-	results, progress := []string{l.result}, []string{l.progress}
-	if l.endedAt <= max(f.horizon, l.erasedAt) || got.State != completed {
+	results, progress := []string{l.end.result}, []string{l.progress}
+	switch {
+	case got.State != completed:
+		results = []string{""}
+	case l.end.at <= l.erasedAt:
 		results = append(results, "")
 	}
-	mayBeLost := l.reopened || f.removed || max(l.reportedAt, l.endedAt) <= f.horizon
+	mayBeLost := l.reopened || f.removed || max(l.reportedAt, l.end.at) <= f.horizon
 	switch {
 	case got.State == running && f.lease != l.reporter:
 		progress = []string{""}
@@ -296,6 +304,8 @@ func (l *life) verifyValues(f *facts, got *job.Job) error {
 		return fmt.Errorf("J4: the result is %q, want one of %q", got.Result, results)
 	case !slices.Contains(progress, string(got.Progress)):
 		return fmt.Errorf("J4: the progress is %q, want one of %q", got.Progress, progress)
+	case got.State == skipped && l.end.state == skipped && got.Error != l.end.cause:
+		return fmt.Errorf("J2: it is skipped with the error %q, want %q", got.Error, l.end.cause)
 	case got.CancelRequested != wantsCancel:
 		return fmt.Errorf("J6: cancelRequested is %t", got.CancelRequested)
 	}

@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,7 +15,7 @@ func scopeOf(queue, group string) job.Scope {
 }
 
 func (h *harness) lookUp(scope job.Scope, refs ...job.Ref) ([]job.Job, error) {
-	return h.b.Jobs.Get(h.ctx, job.Query{Scope: scope, Jobs: refs})
+	return h.b.Jobs.Get(h.ctx, job.Query{Scope: scope, Jobs: refs, History: true})
 }
 
 // place is where a retained message is.
@@ -23,37 +24,131 @@ type place struct {
 	offset    queend.Offset
 }
 
-// verifyListings checks that each of some jobs is listed once, in its state (J9).
-func (h *harness) verifyListings(scope job.Scope, known []job.Job) error {
-	listed, timers := map[place][]job.State{}, map[string]bool{}
-	for _, s := range jobStates {
-		query := job.ListQuery{Scope: scope, State: s, Limit: 7}
-		for more := true; more; more = query.After != "" {
-			page, err := h.b.Jobs.List(h.ctx, query)
-			if err != nil {
-				return fmt.Errorf("listing %s: %w", s, err)
-			}
-			for i := range page.Jobs {
-				got := &page.Jobs[i]
-				at := place{got.Current.Partition, got.Offset}
-				listed[at], timers[got.Timer] = append(listed[at], got.State), true
-			}
-			query.After = page.Next
+// list returns all pages of a listing.
+func (h *harness) list(scope job.Scope, s job.State) (all []job.Job, err error) {
+	query := job.ListQuery{Scope: scope, State: s, Limit: 7}
+	for more := true; more; more = query.After != "" {
+		page, err := h.b.Jobs.List(h.ctx, query)
+		if err != nil {
+			return nil, fmt.Errorf("listing %s: %w", s, err)
 		}
+		all, query.After = append(all, page.Jobs...), page.Next
+	}
+	return all, nil
+}
+
+// verifyListings compares the listings and the counts with the lives of a group's jobs, and with some look-ups (J9).
+func (h *harness) verifyListings(scope job.Scope, known []job.Job, lives []*life) error {
+	counts, err := h.b.Jobs.Count(h.ctx, scope)
+	if err != nil {
+		return err
+	}
+	listed, timers, removed := map[place][]job.State{}, map[string]bool{}, map[job.State]int{}
+	for _, s := range job.States {
+		all, err := h.list(scope, s)
+		if err != nil {
+			return err
+		}
+		for i := range all {
+			switch got, at := &all[i], (place{all[i].Current.Partition, all[i].Offset}); {
+			case got.Timer != "":
+				timers[got.Timer] = true
+			case got.Offset == queend.NoOffset:
+				removed[s]++
+			default:
+				listed[at] = append(listed[at], s)
+			}
+		}
+		counts.Jobs[s] -= int64(len(all))
 	}
 	for i := range known {
-		one := &known[i]
-		got := listed[place{one.Current.Partition, one.Offset}]
-		hasNoLetter := one.State == failed && one.DeadLetter.IsZero()
-		switch {
-		case one.Timer != "" && timers[one.Timer] != (one.State == scheduled):
+		if one := &known[i]; one.Timer != "" && timers[one.Timer] != (one.State == scheduled) {
 			return fmt.Errorf("J9: the timer of %s is %s, and listed: %t", one.ID, one.State, timers[one.Timer])
-		case one.Offset == queend.NoOffset, hasNoLetter && len(got) == 0:
-		case !slices.Equal(got, []job.State{one.State}):
-			return fmt.Errorf("J9: %s:%d is %s, and listed as %q", one.Current.Partition, one.Offset, one.State, got)
+		}
+	}
+	return cmp.Or(verifyRetained(listed, lives), verifyRemoved(removed, lives), verifySurplus(counts, lives))
+}
+
+// listedAs returns the states in which a message may be listed. unknown stands for none.
+func (l *life) listedAs(f *facts) []job.State {
+	switch isPending := len(f.stages) > 0; {
+	case isPending && !f.removed:
+		return l.states(f)
+	case isPending:
+		return []job.State{unknown}
+	case l.end.isReplayed && l.mayBeUnlinked:
+		return []job.State{unknown, f.filedAs}
+	case l.end.isReplayed:
+		return []job.State{unknown}
+	case f.removed && !l.end.hasOwn && f.filedAs == "":
+		return []job.State{unknown}
+	case f.removed && !l.end.hasOwn, l.end.state == failed && f.filedAs == "": // its dead letter may have been deleted
+		return append(l.states(f), unknown)
+	}
+	return l.states(f)
+}
+
+func verifyRetained(listed map[place][]job.State, lives []*life) error {
+	for _, l := range lives {
+		f := l.facts()
+		if f.removed {
+			continue
+		}
+		got, want := append(listed[place{f.partition, f.offset}], unknown), l.listedAs(&f)
+		if len(got) > 2 || !slices.Contains(want, got[0]) {
+			return fmt.Errorf("J9: %s:%d is listed as %q, want one of %q", f.partition, f.offset, got, want)
 		}
 	}
 	return nil
+}
+
+// verifyRemoved compares numbers, because a listing does not say where a removed message was.
+func verifyRemoved(listed map[job.State]int, lives []*life) error {
+	least, most := map[job.State]int{}, map[job.State]int{}
+	for _, l := range lives {
+		if f := l.facts(); f.removed {
+			states := slices.Compact(l.listedAs(&f))
+			for _, s := range states {
+				most[s]++
+			}
+			if len(states) == 1 {
+				least[states[0]]++
+			}
+		}
+	}
+	for _, s := range job.States {
+		if listed[s] < least[s] || listed[s] > most[s] {
+			return fmt.Errorf("J9: %d removed jobs are listed as %s, want %d to %d", listed[s], s, least[s], most[s])
+		}
+	}
+	return nil
+}
+
+// verifySurplus checks by how much the counts exceed the listings. An expired job counts as unfinished until a pop has
+// passed it, and a timer that is cancelled for one group as scheduled.
+func verifySurplus(surplus job.Counts, lives []*life) error {
+	overdue := int64(len(those(lives, func(l *life) bool {
+		f := l.facts()
+		return len(f.stages) > 0 && l.states(&f)[0] == expired
+	})))
+	n := surplus.Jobs
+	n[expired] += overdue
+	isOff := func(s job.State) bool { return s.Final() && n[s] != 0 && !surplus.Partial }
+	if slices.ContainsFunc(job.States, isOff) || n[waiting]+n[retrying]+n[running] != overdue || n[scheduled] < 0 {
+		return fmt.Errorf("J9: the counts exceed the listings by %v, with %d expired jobs pending", n, overdue)
+	}
+	return nil
+}
+
+// hasPassed reports whether the broker's cursor of a group has passed a message.
+func (h *harness) hasPassed(queue, group string, at place) (passed bool) {
+	e := h.b.Engine
+	e.Locked(func() {
+		q := e.State.Queue(state.DefaultTenant, queue)
+		cur := e.State.Partition(q, at.partition).Cursors.Find(q.Groups[group].ID)
+		passed = cur != nil && cur.IsDone(at.offset)
+	})
+	return passed
 }
 
 // noteAt names an annotation in the broker's memory.

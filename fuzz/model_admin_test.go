@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"queend/internal/job/outcome"
 	"queend/internal/state"
 )
 
@@ -38,7 +39,7 @@ func (m *model) register(queue, group string, s subscription, conflation bool) *
 	case g == nil:
 		seed := s.seed(group, m.timestamp())
 		g = &mGroup{name: group, q: q, conflation: conflation, seed: seed, start: seed, seedMax: m.parts, popped: true}
-		q.groups[group] = g
+		q.groups[group], g.registered = g, m.clock()
 	case !g.popped:
 		g.popped = true
 	}
@@ -75,6 +76,7 @@ func (m *model) labelGroup(l *mLabel, q *mQueue) {
 	}
 	q.groups[l.group] = &mGroup{
 		name: l.group, q: q, conflation: l.conflation, seed: l.seed, start: l.seed, seedMax: m.parts, popped: true,
+		registered: m.clock(),
 	}
 }
 
@@ -110,7 +112,7 @@ func (m *model) configure(queue string, merge bool, set []state.Setting) *mQueue
 		m.queues[queue] = q
 	}
 	ns, task := q.ns, q.task
-	spaced, kept := q.opts.RedeliveryDelayMS > 0, retentionOf(q.opts.ResultRetentionSeconds)
+	spaced := q.opts.RedeliveryDelayMS > 0
 	if !merge || isNew {
 		staysEncrypted := merge && q.opts.EncryptionEnabled // T27
 		q.opts, q.ns, q.task = state.DefaultOptions(), "", ""
@@ -125,9 +127,6 @@ func (m *model) configure(queue string, merge bool, set []state.Setting) *mQueue
 		default:
 			setOption(&q.opts, s)
 		}
-	}
-	if retentionOf(q.opts.ResultRetentionSeconds) > kept {
-		q.archive.raised = m.clock()
 	}
 	if spaced && q.opts.RedeliveryDelayMS == 0 {
 		m.endDelays(q)
@@ -192,7 +191,7 @@ func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 		delete(q.groups, group)
 		delete(q.lost, group)
 		kept := *g
-		kept.popped, kept.expired = false, 0
+		kept.popped, kept.expired, kept.registered = false, 0, m.clock()
 		for _, p := range q.order {
 			if g.hasCursor(p) {
 				n++
@@ -219,7 +218,6 @@ func (m *model) setSubscription(group string, at int64) int {
 		if g := q.groups[group]; g != nil {
 			n++
 			g.start = at
-			q.archive.doubt(group, m.clock())
 			if !g.popped {
 				g.seed = at
 			}
@@ -259,13 +257,10 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 		if group == state.QueueMode {
 			seed = always
 		}
-		g = &mGroup{name: group, q: q, seed: seed, start: seed, seedMax: m.parts}
+		g = &mGroup{name: group, q: q, seed: seed, start: seed, seedMax: m.parts, registered: now}
 		q.groups[group] = g
 	}
 	g.popped = true
-	if max(g.seed, g.start) > now+1 {
-		q.archive.doubt(group, now)
-	}
 	for _, p := range parts {
 		r := &mCursor{committed: p.end() - 1}
 		if !toEnd {
@@ -275,7 +270,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 			r.lastDelivery = old.lastDelivery
 		}
 		if old := p.cursors[g]; old == nil || *old != *r { // else nothing happened (R94)
-			groupPartition{g, p}.move(r.committed+1, now)
+			groupPartition{g, p}.move(r.committed + 1)
 			g.set(p, r, now)
 		}
 		delete(g.unsure, p)
@@ -286,10 +281,10 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 // retain removes expired messages (R90-R92) and dead letters (A16).
 func (m *model) retain() {
 	for _, q := range m.queues {
-		q.archive.trim(m.clock(), q.opts.ResultRetentionSeconds)
+		q.archive.trim(m.clock(), q.opts.ResultRetentionSeconds, m.ackWindow(q))
 		for _, p := range q.order {
 			if start := m.newStart(q, p); start > p.start {
-				m.remove(p, start)
+				m.remove(p, start, outcome.ByRetention)
 				m.discard(p, start, false)
 			}
 		}

@@ -109,9 +109,6 @@ func (o setFilterOp) run(h *harness) error {
 	if err != nil {
 		return fmt.Errorf("set filter: %w", err)
 	}
-	if g.filter != o.Where {
-		g.q.archive.doubt(g.name, h.m.timestamp())
-	}
 	g.filter = o.Where
 	return nil
 }

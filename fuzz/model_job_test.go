@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"queend/internal/job"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -26,14 +27,15 @@ func (l groupPartition) facts(msg *mMsg) facts {
 	q, off, r := l.p.q, msg.off, l.g.cursor(l.p)
 	now := q.m.clock()
 	f := facts{
-		archive: q.archive, group: l.g.name, partition: l.p.name, offset: offset(off),
-		pushed: msg.time, expires: msg.expiry(), oldUntil: now - retentionOf(q.opts.ResultRetentionSeconds),
-		cancelledAt: l.cancelledAt(off), conflates: l.g.conflation, hasExpired: msg.expiry() <= now,
-		removed: off < l.p.start || q.parts[l.p.name] != l.p, isEarly: msg.time < l.g.seedOn(l.p),
+		archive: *q.archive, partition: l.p.name, offset: offset(off), pushed: msg.time, registered: l.g.registered,
+		cancelledAt: l.cancelledAt(off), hasExpired: msg.expiry() <= now,
+		removed: off < l.p.start || q.parts[l.p.name] != l.p,
 	}
-	f.isFiled = slices.ContainsFunc(q.m.deadLetters, func(x *mDeadLetter) bool {
-		return x.msg == msg && x.group == l.g.name
-	})
+	for _, x := range q.m.deadLetters {
+		if x.msg == msg && x.group == l.g.name {
+			f.filedAs = stateOfLetter(x.text)
+		}
+	}
 	switch {
 	case l.holds(off, now):
 		f.lease, f.stages = r.lease, []job.State{running}
@@ -70,27 +72,30 @@ func (l groupPartition) cancelledAt(off int) int64 {
 // complete notes the ends of the messages that an ack has passed. It is called before the cursor is replaced.
 func (l groupPartition) complete(s *settled, now int64) {
 	for off := range l.p.end() {
-		isCancelled := l.cancelledAt(off) != 0 && !l.g.cursor(l.p).isDone(off) && !l.excludes(off) // or removed
-		wasOpen := l.isPending(off) || l.holds(off, now) || isCancelled
+		wasOpen := l.isPending(off) || l.holds(off, now)
 		if !wasOpen || !s.cursor.isDone(off) {
 			continue
 		}
 		_, givenUp := s.terminal[off]
+		isPassedOver := l.unmatched(off) && !l.holds(off, now) || l.g.conflation && off < l.lastPassed(s.cursor)
 		switch life := l.life(off); {
 		case givenUp:
-			life.pass(now, byID, failed)
-		case l.cancelledAt(off) != 0 && l.unmatched(off) && !l.holds(off, now): // J1 lets a filter overrule a cancel
-			life.pass(now, byID, cancelled, skipped)
-		case l.cancelledAt(off) != 0 && !l.holds(off, now):
-			life.pass(now, byID, cancelled)
-		case l.g.conflation && s.values[off] == "":
-			life.pass(now, noRecord, done, skipped)
-		case l.unmatched(off) && s.values[off] == "":
-			life.pass(now, noRecord, skipped)
+			life.finish(now, failed)
+		case l.cancelledAt(off) != 0 && !l.holds(off, now), isPassedOver && s.values[off] == "":
+			life.pass(now, skipped, "")
 		default:
 			life.complete(now, s.values[off])
 		}
 	}
+}
+
+// lastPassed returns the last message that a new cursor passes.
+func (l groupPartition) lastPassed(r *mCursor) int {
+	off := min(r.committed, l.p.end()-1)
+	for off > 0 && (l.excludes(off) || l.g.cursor(l.p).isDone(off)) {
+		off--
+	}
+	return off
 }
 
 // standIn returns the message among some, if any, that stands for all in a group that conflates (R71, J6).
@@ -102,60 +107,34 @@ func (l groupPartition) standIn(offs []int) []int {
 	return offs[max(len(offs)-1, 0):]
 }
 
-// conflateBefore notes the ends of the messages for which a later one has stood.
-func (l groupPartition) conflateBefore(end int) {
-	for off := range end {
-		if l.g.conflation && l.isPending(off) {
-			l.life(off).pass(0, noRecord, done)
+// skipBefore notes the ends of the pending messages before an offset. It is called before the cursor is replaced.
+func (l groupPartition) skipBefore(end int, cause string) {
+	for off := range min(end, l.p.end()) {
+		if l.isPending(off) {
+			l.life(off).pass(l.p.q.m.clock(), skipped, cause)
 		}
 	}
 }
 
-// move notes what a seek does. It is called before the cursor is replaced.
-func (l groupPartition) move(target int, now int64) {
-	l.p.q.archive.add(l.g.name, now)
-	for off := range l.p.end() {
-		switch life := l.life(off); {
-		case off >= target:
-			life.reopen()
-		case !l.isPending(off):
-		case l.cancelledAt(off) != 0:
-			life.pass(now, byID, cancelled)
-		default:
-			life.pass(now, byOffset, skipped)
-		}
+// move is skipBefore for a seek or a position, which may also go back.
+func (l groupPartition) move(target int) {
+	l.skipBefore(target, "")
+	for off := target; off < l.p.end(); off++ {
+		l.life(off).reopen()
 	}
 }
 
-// reposition is move for a position, which says nothing about the messages that it passes (J2).
-func (l groupPartition) reposition(target int, now int64) {
-	l.p.q.archive.add(l.g.name, now)
-	l.p.q.archive.doubt(l.g.name, now+state.Hour+millisecond)
-	if target > l.p.end() { // it passes messages that have yet to be pushed
-		l.p.q.archive.doubt(l.g.name, state.Never)
-	}
-	for off := range l.p.end() {
-		life, command := l.life(off), l.p.q.m.command
-		reopens := off >= target && !l.isPending(off)
-		if reopens || l.holds(off, now) {
-			life.freedBy = command
-		}
-		switch {
-		case off >= target:
-			life.reopen()
-		case !l.isPending(off):
-		case l.cancelledAt(off) != 0 && life.freedBy != command && l.g.positionedBy != command:
-			life.pass(now, byID, cancelled)
-		default:
-			life.pass(now, noRecord, done)
-		}
+// skipRemoved is skipBefore for all groups, before the messages are removed.
+func (p *mPart) skipRemoved(start int, cause outcome.Cause) {
+	for _, g := range p.q.m.poppedGroups(p.q) {
+		groupPartition{g, p}.skipBefore(start, string(cause))
 	}
 }
 
 func (g *mGroup) forgetJobs() {
 	for _, p := range slices.Concat(g.q.order, g.q.dropped) {
 		for off := range p.end() {
-			groupPartition{g, p}.life(off).reopen()
+			groupPartition{g, p}.life(off).forget()
 		}
 	}
 }
@@ -205,22 +184,29 @@ func (m *model) timersOfJob(q *mQueue, n jobName) []mKey {
 	})
 }
 
-// answers returns what a look-up may give: the last message if that is unfinished, or else the next timer, or else
-// the last message.
+// answers returns what a look-up may give.
 func (m *model) answers(g *mGroup, n jobName) []answer {
-	all := m.messageAnswers(g, n)
+	var holders []holder
+	for _, p := range slices.Concat(g.q.dropped, g.q.order) {
+		for _, msg := range p.msgs[p.first:] {
+			if p.name == n.part && msg.txn == n.id {
+				holders = append(holders, holder{groupPartition{g, p}.life(msg.off), max(msg.time, msg.replayedAt)})
+			}
+		}
+	}
+	if l := g.q.cancelledTimers[n]; l != nil {
+		holders = append(holders, holder{l, l.end.at})
+	}
+	return named(holders, m.timerAnswers(g, n), false)
+}
+
+// timerAnswers returns the states of the timers of a job that may be the next.
+func (m *model) timerAnswers(g *mGroup, n jobName) (all []answer) {
 	timers := m.timersOfJob(g.q, n)
-	if len(timers) == 0 {
-		return all
-	}
-	if !slices.ContainsFunc(all, answer.isOver) {
-		return all
-	}
-	all = slices.DeleteFunc(all, answer.isOver)
-	next := slices.MinFunc(timers, func(a, b mKey) int { return cmp.Compare(m.timers[a].due, m.timers[b].due) })
 	for _, k := range timers {
-		switch t := m.timers[k]; {
-		case t.due > m.timers[next].due+millisecond:
+		t := m.timers[k]
+		switch isEarlier := func(k mKey) bool { return m.timers[k].due+millisecond < t.due }; {
+		case slices.ContainsFunc(timers, isEarlier):
 		case t.cancels[timerCancel{g.q, g.name}] != 0:
 			all = append(all, answer{state: cancelled})
 		default:
@@ -228,36 +214,6 @@ func (m *model) answers(g *mGroup, n jobName) []answer {
 		}
 	}
 	return all
-}
-
-func (m *model) messageAnswers(g *mGroup, n jobName) (all []answer) {
-	var lives []*life
-	for _, p := range slices.Concat(g.q.dropped, g.q.order) {
-		for off, msg := range p.msgs {
-			if p.name == n.part && msg.txn == n.id && off >= p.first {
-				lives = append(lives, groupPartition{g, p}.life(off))
-			}
-		}
-	}
-	cancelledAt := g.q.cancelledTimers[n]
-	if len(lives) == 0 && cancelledAt <= g.q.archive.horizon {
-		all = append(all, answer{state: unknown})
-	}
-	var last facts
-	for _, l := range slices.Backward(lives) { // once the last is gone, the record of an earlier one may be left
-		all, last = append(all, l.answers()...), l.facts()
-		if !last.removed {
-			break
-		}
-	}
-	isUnfinished := len(all) > 0 && !slices.ContainsFunc(all, answer.isOver)
-	if cancelledAt <= last.pushed || isUnfinished {
-		return all
-	}
-	if cancelledAt > g.q.archive.horizon && !last.removed {
-		all = slices.DeleteFunc(all, answer.isOver)
-	}
-	return append(all, answer{state: cancelled})
 }
 
 // verifyJobs looks every job up for every group.
@@ -282,7 +238,18 @@ func (h *harness) verifyJobs(g *mGroup) error {
 	if h.m.command%5 != 0 && !h.replays {
 		return nil
 	}
-	return h.verifyListings(scopeOf(g.q.name, g.name), got)
+	return h.verifyListings(scopeOf(g.q.name, g.name), got, g.lives())
+}
+
+// lives returns those of all jobs of a group that are not scheduled.
+func (g *mGroup) lives() []*life {
+	all := slices.Collect(maps.Values(g.q.cancelledTimers))
+	for _, p := range slices.Concat(g.q.dropped, g.q.order) {
+		for off := p.first; off < p.end(); off++ {
+			all = append(all, groupPartition{g, p}.life(off))
+		}
+	}
+	return all
 }
 
 // timerCancel names a group for which the job of a timer is cancelled. That ends with the queue.
@@ -310,7 +277,7 @@ func (m *model) takeOut(l groupPartition, off int) {
 	} else {
 		r.mark(off)
 	}
-	l.life(off).pass(m.clock(), byID, cancelled)
+	l.life(off).finish(m.clock(), cancelled)
 	l.g.set(l.p, r, m.timestamp())
 }
 

@@ -151,6 +151,8 @@ func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string
 	msg.headers = string(header.AddOrigin(own, origin))
 	if g := l.q.groups[l.group]; g != nil && queue == l.q.name {
 		groupPartition{g, l.part}.life(l.msg.off).link(groupPartition{g, m.find(queue, part)}.life(msg.off), now)
+		msg.first = cmp.Or(l.msg.first, l.msg)
+		msg.first.replayedAt = now
 	}
 	m.dropDeadLetters([]*mDeadLetter{l})
 	return msg

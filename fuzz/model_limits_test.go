@@ -3,6 +3,7 @@ package fuzz
 import (
 	"slices"
 
+	"queend/internal/job/outcome"
 	"queend/internal/state"
 )
 
@@ -57,7 +58,7 @@ func (m *model) dropOverflow() (dropped bool) {
 					oldest = p
 				}
 			}
-			m.remove(oldest, m.backlogStart(oldest)+1)
+			m.remove(oldest, m.backlogStart(oldest)+1, outcome.ByOverflow)
 			dropped, shortened[oldest] = true, true
 		}
 		q.grown = false

@@ -1,6 +1,10 @@
 package fuzz
 
-import "fmt"
+import (
+	"fmt"
+
+	"queend/internal/job/outcome"
+)
 
 // lossRange bounds the messages that a group has lost (A17). A message that was removed under a live
 // lease may or may not count, depending on how that lease ends.
@@ -14,7 +18,8 @@ func (q *mQueue) lose(group string, sure, leased int64) {
 }
 
 // remove moves the start of a partition on behalf of an option, and counts what each group loses.
-func (m *model) remove(p *mPart, start int) {
+func (m *model) remove(p *mPart, start int, cause outcome.Cause) {
+	p.skipRemoved(start, cause)
 	groups := m.poppedGroups(p.q)
 	if len(groups) == 0 {
 		p.q.lose("", int64(start-p.start), 0)

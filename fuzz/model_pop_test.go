@@ -177,12 +177,13 @@ func (r *mCursor) redelivers(next int) bool { return r.attempts > 0 && next <= r
 func (m *model) fileHead(l groupPartition, first head) {
 	r, off := l.g.cursor(l.p), first.off
 	if first.unmatched {
+		l.life(off).pass(m.clock(), skipped, "")
 		l.g.set(l.p, r.passed(off), m.timestamp())
 		return
 	}
-	l.conflateBefore(off)
+	l.skipBefore(off, "") // if the group conflates
 	if l.cancelledAt(off) != 0 {
-		l.life(off).pass(m.clock(), byID, cancelled)
+		l.life(off).finish(m.clock(), cancelled)
 		l.g.set(l.p, r.retained(l.p).passed(off), m.timestamp())
 		return
 	}
@@ -190,7 +191,7 @@ func (m *model) fileHead(l groupPartition, first head) {
 		m.passExpired(l, off)
 		return
 	}
-	l.life(off).pass(m.clock(), byOffset, failed)
+	l.life(off).finish(m.clock(), failed)
 	if l.p.q.opts.DeadLetterQueue || l.p.q.opts.DLQAfterMaxRetries {
 		m.file(l, pendingDeadLetter{off, "delivery limit reached", r.lastError(off), r.retry, r.headCount})
 	}
@@ -382,6 +383,7 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 		r = r.passed(last)
 		cl.complete(&settled{cursor: r}, now)
 	} else {
+		cl.complete(&settled{cursor: r}, now) // which skips what the filter has marked
 		for _, off := range cl.offs[:len(cl.msgs)] {
 			cl.life(off).delivered = true
 		}

@@ -119,10 +119,7 @@ func (m *model) passExpired(l groupPartition, off int) {
 		m.file(l, f)
 	}
 	l.g.expired++
-	l.life(off).pass(m.clock(), byID, expired)
-	if l.p.q.opts.MaxMessages > 0 { // it may have made room (FL46)
-		l.life(off).record = byOffset
-	}
+	l.life(off).finish(m.clock(), expired)
 	l.g.set(l.p, r.passed(off), m.timestamp())
 }
 

@@ -60,7 +60,7 @@ type mQueue struct {
 
 	archive         *archive
 	dropped         []*mPart          // by cleanup
-	cancelledTimers map[jobName]int64 // when each job was last cancelled before it became a message
+	cancelledTimers map[jobName]*life // the last job with each id that was cancelled as a timer
 
 	lastFired     int  // the last command in which a timer has fired into it
 	firedTogether bool // several have in one command, and may or may not count as one push
@@ -97,26 +97,28 @@ type mMsg struct {
 	options   produce.MessageOptions
 	only      string // the group that it is reserved for (A13), or ""
 
-	lives   map[string]*life // by group
-	cancels map[string]int64 // their times, by group; "" stands for all
+	first      *mMsg            // before its first replay
+	replayedAt int64            // when a replay has last given it its id back
+	lives      map[string]*life // by group
+	cancels    map[string]int64 // their times, by group; "" stands for all
 }
 
 type mGroup struct {
-	name         string
-	q            *mQueue
-	conflation   bool
-	seed, start  int64
-	seedMax      int  // partitions up to this number existed at registration
-	hasAcked     bool // under a lease, outside a cycle (ST46)
-	popped       bool
-	hasCycled    bool
-	pausedUntil  int64
-	filter       int             // in filters
-	expired      uint64          // messages that it has passed since the broker started (FL46)
-	unsure       map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
-	deliveries   []*mDelivery    // those that can show which message crashes workers (A3)
-	positionedBy int             // the command whose position has registered it, if any
-	passedBy     map[*mPart]int  // the command during which some pop has last passed heads of a partition
+	name        string
+	q           *mQueue
+	conflation  bool
+	seed, start int64
+	seedMax     int  // partitions up to this number existed at registration
+	hasAcked    bool // under a lease, outside a cycle (ST46)
+	popped      bool
+	hasCycled   bool
+	pausedUntil int64
+	filter      int             // in filters
+	expired     uint64          // messages that it has passed since the broker started (FL46)
+	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
+	deliveries  []*mDelivery    // those that can show which message crashes workers (A3)
+	registered  int64
+	passedBy    map[*mPart]int // the command during which some pop has last passed heads of a partition
 }
 
 type mLabelKey struct{ ns, task, group string }
@@ -191,7 +193,7 @@ func (m *model) clock() int64 { return max(m.now, m.last) }
 func (m *model) newQueue(name string) *mQueue {
 	return &mQueue{
 		name: name, opts: state.DefaultOptions(), parts: map[string]*mPart{}, groups: map[string]*mGroup{}, flows: map[string]*mFlow{},
-		m: m, archive: newArchive(), cancelledTimers: map[jobName]int64{},
+		m: m, archive: &archive{}, cancelledTimers: map[jobName]*life{},
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/erase"
 	"queend/internal/state"
 	"queend/test/residue"
@@ -179,9 +180,15 @@ func (r *jobRun) erase() {
 		x.add(t.life)
 	}
 	for _, j := range those(r.jobs, isErased) {
-		r.remove(j, func(*task) bool { return false })
+		r.remove(j, outcome.ByPurge, func(*task) bool { return false })
 	}
 	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return isErased(l.modelJob) })
-	r.scheduled = slices.DeleteFunc(r.scheduled, isErased)
+	timers := those(r.scheduled, isErased)
+	slices.SortFunc(timers, func(a, b *modelJob) int { return cmp.Compare(a.timerKey, b.timerKey) })
+	for _, j := range timers {
+		if r.dropTimer(j); !r.ordered {
+			r.cancelTimer(j)
+		}
+	}
 	r.h.erasures = append(r.h.erasures, x)
 }

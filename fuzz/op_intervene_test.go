@@ -7,6 +7,7 @@ import (
 
 	"queend/internal/engine"
 	"queend/internal/inspect"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
@@ -80,15 +81,10 @@ func (o skipOp) run(h *harness) error {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
 	}
 	r = r.retained(l.p).clone()
-	l.conflateBefore(head)
-	switch life := l.life(head); {
-	case l.cancelledAt(head) != 0:
-		life.pass(h.m.clock(), byID, cancelled)
-	case o.DeadLetter:
+	l.skipBefore(head+1, "")
+	if o.DeadLetter && l.cancelledAt(head) == 0 {
 		h.m.file(l, pendingDeadLetter{head, "skipped by an operator", r.lastError(head), r.retry, r.attempts})
-		life.pass(h.m.clock(), byID, failed)
-	default:
-		life.pass(h.m.clock(), byOffset, skipped)
+		l.life(head).finish(h.m.clock(), failed)
 	}
 	l.g.popped = true
 	r.forgetSpan()
@@ -134,6 +130,7 @@ func (o purgeOp) run(h *harness) error {
 }
 
 func (m *model) discard(p *mPart, start int, endLeases bool) {
+	p.skipRemoved(start, outcome.ByPurge) // any other removal has set the start already
 	p.start = start
 	for g, r := range p.cursors {
 		leaseStays := r.live(m.clock()) && (!endLeases || r.lastSpan() >= start)

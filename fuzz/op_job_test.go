@@ -168,10 +168,14 @@ func (m *model) cancel(q *mQueue, name jobName, group string, before []followed)
 		if f.msg.expiry() <= now && f.msg.off >= f.p.start { // later groups find it expired
 			noted = f.g.name
 		}
+		if f.msg.off < f.p.start && !f.CancelRequested { // but running, so that it has an end already
+			f.life(f.msg.off).finish(now, cancelled)
+		}
 		f.msg.cancels[noted] = cmp.Or(f.msg.cancels[noted], now)
 		if f.State == waiting || f.State == retrying {
 			m.takeOut(f.groupPartition, f.msg.off)
 		}
+		f.cancelEarlier(group, now)
 	}
 	for _, k := range m.timersOfJob(q, name) {
 		switch t := m.timers[k]; {
@@ -184,8 +188,19 @@ func (m *model) cancel(q *mQueue, name jobName, group string, before []followed)
 		}
 	}
 	if group == "" && !slices.ContainsFunc(before, func(f followed) bool { return f.Timer == "" }) {
-		q.cancelledTimers[name] = now
-		q.archive.add("", now)
+		q.cancelledTimers[name] = cancelledTimer(now, q.archive)
+	}
+}
+
+// cancelEarlier cancels the messages that a job has had before its last replay.
+func (f *followed) cancelEarlier(group string, now int64) {
+	first := f.life(f.msg.off).first
+	for _, p := range f.g.q.order {
+		for _, msg := range p.msgs[p.start:] {
+			if l := msg.lives[f.g.name]; l != nil && msg != f.msg && cmp.Or(l.first, l) == first {
+				msg.cancels[group] = cmp.Or(msg.cancels[group], now)
+			}
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func (m *model) setPosition(pos consume.Position, partsBefore int) {
 	q := m.queues[pos.Queue]
 	if pos.Forget {
 		if p, g := m.find(pos.Queue, pos.Partition), q.groups[pos.Group]; p != nil && g != nil {
-			groupPartition{g, p}.reposition(0, m.clock())
+			groupPartition{g, p}.move(0)
 			groupPartition{g, p}.followDelivery(&mCursor{}, m.clock())
 			delete(p.cursors, g)
 			delete(p.metadata, g)
@@ -71,13 +71,16 @@ func (m *model) setPosition(pos consume.Position, partsBefore int) {
 	isNew := q.groups[pos.Group] == nil
 	g := m.register(pos.Queue, pos.Group, subscription{Mode: pos.Mode}, false)
 	if isNew {
-		g.seedMax, g.positionedBy = partsBefore, m.command
+		g.seedMax = partsBefore
 	}
 	r := &mCursor{committed: int(pos.Offset) - 1}
 	if old := p.cursors[g]; old != nil {
 		r.lastDelivery = old.lastDelivery
 	}
-	groupPartition{g, p}.reposition(int(pos.Offset), now)
+	if p.cursors[g] == nil { // it also passes the messages before the group's start
+		p.cursors[g] = &mCursor{committed: -1}
+	}
+	groupPartition{g, p}.move(int(pos.Offset))
 	g.set(p, r, now)
 	p.metadata[g] = pos.Metadata
 	delete(g.unsure, p)
