@@ -14,6 +14,7 @@ import (
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 func refusalCode(err error) engine.ErrorCode {
@@ -126,4 +127,55 @@ func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
 func watchesOf(b *broker.Broker) (n int) {
 	b.Engine.Locked(func() { n = b.Jobs.Watches.Len() })
 	return n
+}
+
+func TestJobsKeepTheirEndsThroughTheUpgradeOfAClusterJ2(t *testing.T) {
+	c := startCluster(t, func(c testCluster) {
+		_, _, err := initAt(c[0].config.Broker, c[0].address, 1)
+		assert.NilError(t, err)
+	})
+	leader, b := c.leader()
+	ctx, tenant := t.Context(), state.DefaultTenant
+	// use leaves a job completed and one cancelled. It returns what the features of the latest version have done.
+	use := func(prefix string) (logged int, replace, follow error) {
+		items := startJob(t, b, prefix+"completed")
+		held := job.Report{Scope: jobScope, Ref: job.Ref{ID: items[0].TxnID}, Lease: items[0].Lease}
+		logged, _, err := b.Jobs.Log(ctx, held, []string{"a line"})
+		assert.NilError(t, errors.Join(err, errorOf(b.Consumer.Ack(ctx, tenant, "", items))))
+		item := produce.PushItem{Queue: "q", TxnID: []byte(prefix + "cancelled"), Payload: []byte("1")}
+		assert.NilError(t, errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{item})))
+		item.Replace = true
+		replace = errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{item}))
+		op := timer.Op{Queue: "q", Key: "k", TxnID: item.TxnID, Payload: item.Payload, Delay: state.Hour, Follow: true}
+		follow = errorOf(b.Timers.Apply(ctx, tenant, nil, []timer.Op{op}))
+		assert.NilError(t, errorOf(b.Jobs.Cancel(ctx, jobScope, job.Ref{ID: item.TxnID})))
+		return logged, replace, follow
+	}
+	wantEnds := func(prefixes ...string) {
+		t.Helper()
+		for _, prefix := range prefixes {
+			for _, want := range []job.State{job.Completed, job.Cancelled} {
+				jobs, err := b.Jobs.Get(ctx, queryOf(prefix+string(want), 0))
+				assert.NilError(t, err)
+				assert.Equal(t, jobs[0].State, want, prefix)
+			}
+		}
+	}
+	parallel := admin.Configure{Tenant: tenant, Queue: "q", Settings: []state.Setting{state.ParallelDelivery}}
+	assert.NilError(t, errorOf(b.Admin.Configure(ctx, parallel)))
+	logged, replace, follow := use("old-")
+	assert.Equal(t, logged, 0)
+	assert.Equal(t, refusalCode(replace), engine.CodeConflict)
+	assert.ErrorContains(t, follow, "queend cluster upgrade")
+	wantEnds("old-")
+
+	eventually(t, "the version is raised", func() bool { return leader.Upgrade(ctx) == nil })
+	logged, replace, follow = use("new-")
+	assert.Equal(t, logged, 1)
+	assert.NilError(t, errors.Join(replace, follow))
+	c.awaitEqualDigests()
+	leader.stop()
+	leader.start()
+	_, b = c.leader()
+	wantEnds("old-", "new-")
 }

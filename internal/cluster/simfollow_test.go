@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -20,6 +21,9 @@ const simFollowed = "followed"
 
 // simRunLimit is its maxRunSeconds in a seed.
 const simRunLimit = 2
+
+// simShownAttempts is the length of a full history.
+const simShownAttempts = 10
 
 var simFollowedScope = job.Scope{Tenant: state.DefaultTenant, Queue: simFollowed}
 
@@ -45,6 +49,7 @@ type simFollowedJob struct {
 	result            simKnown[string]
 	progress          simKnown[int]
 	progressAttempt   int64
+	logged            simKnown[string] // its last line
 	mayBeCompleted    bool
 }
 
@@ -94,14 +99,30 @@ func (s *sim) lookUpJob(followed *simFollowedJob) (got job.Job, outcome simOutco
 	var all []job.Job
 	began := s.now
 	outcome = s.request("look a job up", func(ctx context.Context, b *simBroker) (err error) {
-		all, err = b.replica.Jobs.Get(ctx, job.Query{Scope: simFollowedScope, Jobs: []job.Ref{followed.ref}})
+		all, err = b.replica.Jobs.Get(ctx, job.Query{Scope: simFollowedScope, Jobs: []job.Ref{followed.ref}, History: true})
 		return err
 	})
 	if outcome == simDone {
 		got = all[0]
 		s.observeJob(followed, &got, began)
+		s.observeHistory(followed, &got, began)
 	}
 	return got, outcome
+}
+
+// observeHistory checks that a job has each of its attempts once, and the lines that it was told are stored (J10).
+func (s *sim) observeHistory(followed *simFollowedJob, got *job.Job, began time.Duration) {
+	line := followed.logged.at(began)
+	hasLine := line == ""
+	for i, a := range got.History {
+		hasLine = hasLine || slices.ContainsFunc(a.Log, func(l job.LogLine) bool { return l.Text == line })
+		isLast := i == len(got.History)-1
+		isOver := a.Outcome != "running" && a.Outcome != "completed"
+		s.check(isLast || isOver, "J10: job %s has the history %+v", got.ID, got.History)
+		s.check(!isLast || (a.Outcome == "completed") == (got.State == job.Completed),
+			"J10: job %s is %s after the attempts %+v", got.ID, got.State, got.History)
+	}
+	s.check(hasLine || len(got.History) == simShownAttempts, "J10: job %s has lost the line %s", got.ID, line)
 }
 
 func (s *sim) cancelJob(followed *simFollowedJob, group string) {
@@ -174,6 +195,22 @@ func (s *sim) reportProgress(run *simFollowedRun) {
 		s.check(cancelled || !run.cancelled.at(began), "J6: the worker of job %s is not told to stop", run.ref.ID)
 		run.progress, run.progressAttempt = simKnown[int]{progress, s.now}, run.attempt
 		s.reach("progress reported")
+		s.writeLog(run, report)
+	}
+}
+
+func (s *sim) writeLog(run *simFollowedRun, held job.Report) {
+	line, stored := string(held.Progress), 0
+	outcome := s.request("write a log", func(ctx context.Context, b *simBroker) (err error) {
+		stored, _, err = b.replica.Jobs.Log(ctx, held, []string{line})
+		if refusalCode(err) == engine.CodeConflict {
+			return nil
+		}
+		return err
+	})
+	if outcome == simDone && stored == 1 {
+		run.logged = simKnown[string]{line, s.now}
+		s.reach("lines logged")
 	}
 }
 
@@ -182,7 +219,10 @@ func (s *sim) endFollowed(run *simFollowedRun, signal consume.Signal) {
 	item := run.item
 	item.Signal = signal
 	if signal == consume.Completed {
-		item.Result, run.mayBeCompleted = fmt.Append(nil, run.attempt), true
+		run.mayBeCompleted = true
+	}
+	if signal == consume.Completed && run.ref.ID[0] != '1' { // the others share the entries for ranges
+		item.Result = fmt.Append(nil, run.attempt)
 	}
 	var results []consume.AckResult
 	outcome := s.request("ack a followed job", func(ctx context.Context, b *simBroker) (err error) {

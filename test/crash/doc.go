@@ -27,8 +27,8 @@
 // lifetimes, and each expired one becomes a dead letter once. A message that was completed with its receipt
 // stays so and completes no other. A send and its key, and the two halves of a redrive, are whole or absent.
 // A group keeps its filter, and what that has passed. Each job of a parallel queue keeps its lease, its delay and its
-// counts, also if the cut interrupts the switch to parallel delivery. Cancels, progress, results, retries and timeouts
-// are whole or absent, and no job that has ended otherwise reads as completed. An erasure that has begun
+// counts, also if the cut interrupts the switch to parallel delivery. Cancels, progress, logs, results, retries,
+// timeouts and replacements are whole or absent, and each job reads as it has ended. An erasure that has begun
 // ends by itself, spares the neighbours, and leaves its data in no file.
 //
 // A broker with a bucket is cut in each mode too, while it ships its log, makes bases and deletes them. The next one

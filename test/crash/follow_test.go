@@ -15,18 +15,24 @@ import (
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/timer"
 	"queend/test/fusedisk"
 )
 
-const followedQueue = "followed"
+const (
+	followedQueue   = "followed"
+	digitsPartition = "digits"
+)
 
 var followedScope = job.Scope{Tenant: state.DefaultTenant, Queue: followedQueue}
 
-// followedJobs are its ids. A small letter has an ordered partition of its own, and a capital is in the pool.
-const followedJobs = "abcdeABCDE"
+// followedJobs are its ids. A small letter has an ordered partition of its own, the digits share one, and a
+// capital is in the pool.
+const followedJobs = "abcde123ABCDEFGH"
 
 // followScript has every call of TestPowerCutWhileJobsAreFollowed, with the states that it changes. A state is
-// followed by "!" for a requested cancel, by "~" and the progress, and by ":" and the result.
+// followed by "!" for a requested cancel, by "~" and the progress, by ":" and the result, and by "+" and
+// the outcome of each attempt that has a log.
 var followScript = []struct{ op, jobs, changes string }{
 	{"push", "abcd", "a=waiting b=waiting c=waiting d=waiting"},
 	{"pop", "a", "a=running"},
@@ -43,16 +49,35 @@ var followScript = []struct{ op, jobs, changes string }{
 	{"schedule", "e", "e=scheduled"},
 	{"cancel-for-group", "e", "e=cancelled"},
 	{"fire", "e", ""},
+	{"push", "123", "1=waiting 2=waiting 3=waiting"},
+	{"pop", "1", "1=running"},
+	{"ack", "1", "1=completed"}, // only the cursor says so
+	{"cancel", "2", "2=cancelled"},
+	{"pop", "3", "3=running"},
+	{op: "checkpoint"},
+	{"ack", "3", "3=completed"}, // which moves the first range out of the cursor
 	{op: "checkpoint"},
 	{"parallel", "", ""},
 	{"push", "ABCD", "A=waiting B=waiting C=waiting D=waiting"},
 	{"pop", "ABC", "A=running B=running C=running"},
 	{"progress", "A", "A=running~40"},
-	{"transaction", "A", "A=completed~40:1"},
+	{"log", "A", "A=running~40+running"},
+	{"transaction", "A", "A=completed~40:1+completed"},
 	{"cancel", "B", "B=running!"},
 	{"cancel", "D", "D=cancelled"},
 	{"schedule", "E", "E=scheduled"},
 	{"cancel", "E", "E=cancelled"},
+	{"push", "F", "F=waiting"},
+	{"pop", "F", "F=running"},
+	{"replace", "F", ""}, // a timer that follows it
+	{"ack", "F", "F=scheduled"},
+	{"fire", "F", "F=waiting"},
+	{"push", "G", "G=waiting"},
+	{"replace", "G", ""}, // of which a pop must get one version
+	{"schedule", "H", "H=scheduled"},
+	{"replace", "H", "H=waiting"},
+	{"follow", "E", "E=scheduled"},
+	{"fire", "E", "E=waiting"}, // although its id is held
 	{op: "checkpoint"},
 	{"limit", "", ""},
 	{"time-out", "", "B=cancelled C=failed"},
@@ -79,6 +104,9 @@ func followJobs(s *session) {
 }
 
 func followedRef(id string) job.Ref {
+	if strings.ContainsAny(id, "123") {
+		return job.Ref{Partition: digitsPartition, ID: []byte(id)}
+	}
 	if id == strings.ToUpper(id) {
 		return job.Ref{Partition: state.DefaultPartition, ID: []byte(id)}
 	}
@@ -94,8 +122,17 @@ func (r *rig) followStep(ctx context.Context, i int64) (err error) {
 		_, err = r.b.Admin.Configure(ctx, change)
 	}
 	switch step.op {
-	case "push", "schedule":
-		err = r.pushFollowed(ctx, step.jobs, step.op == "schedule")
+	case "push", "schedule", "replace":
+		err = r.pushFollowed(ctx, step.jobs, step.op)
+	case "follow":
+		op := timer.Op{Queue: scope.Queue, Key: "k", TxnID: ref.ID, Payload: []byte("1"), Follow: true}
+		op.Delay = distant * state.Second
+		_, err = r.b.Timers.Apply(ctx, tenant, nil, []timer.Op{op})
+	case "ack":
+		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.Completed, -1))
+	case "log":
+		held := job.Report{Scope: scope, Ref: ref, Lease: r.received.LeaseID.String()}
+		_, _, err = r.b.Jobs.Log(ctx, held, []string{"a line"})
 	case "pop":
 		r.received, err = r.b.Consumer.Pop(ctx, consume.PopRequest{
 			Tenant: tenant, Queue: scope.Queue, Pinned: true, Partition: ref.Partition, Batch: len(step.jobs),
@@ -136,13 +173,14 @@ func (r *rig) followStep(ctx context.Context, i int64) (err error) {
 	return err
 }
 
-func (r *rig) pushFollowed(ctx context.Context, letters string, delayed bool) error {
+func (r *rig) pushFollowed(ctx context.Context, letters, op string) error {
 	var items []item
 	for id := range strings.SplitSeq(letters, "") {
 		items = append(items, item{followedQueue, followedRef(id).Partition, id})
 	}
 	requests := pushItems(items)
-	if delayed {
+	requests[0].Replace = op == "replace"
+	if op == "schedule" {
 		requests[0].Delay = &produce.Delay{Micros: distant * state.Second}
 	}
 	_, err := r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, requests)
@@ -185,12 +223,17 @@ func describeJob(job *job.Job) string {
 	if len(job.Result) > 0 {
 		text += ":" + string(job.Result)
 	}
+	for _, attempt := range job.History {
+		if len(attempt.Log) > 0 {
+			text += "+" + string(attempt.Outcome)
+		}
+	}
 	return text
 }
 
-// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J7).
+// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J11).
 func (c *checker) checkFollowed() {
-	ctx, query := context.Background(), job.Query{Scope: followedScope}
+	ctx, query := context.Background(), job.Query{Scope: followedScope, History: true}
 	for id := range strings.SplitSeq(followedJobs, "") {
 		query.Jobs = append(query.Jobs, followedRef(id))
 	}
@@ -201,7 +244,10 @@ func (c *checker) checkFollowed() {
 		if jobs[i].State != "" {
 			states = append(states, describeJob(&jobs[i]))
 		}
-		if jobs[i].State == "waiting" {
+		isBehindALease := slices.ContainsFunc(jobs[:i], func(other job.Job) bool {
+			return other.State == job.Running && other.Partition == digitsPartition && other.Partition == jobs[i].Partition
+		})
+		if jobs[i].State == "waiting" && !isBehindALease {
 			waiting = append(waiting, string(jobs[i].Current.ID))
 		}
 	}
