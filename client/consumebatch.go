@@ -75,6 +75,9 @@ func (r *run) do(ctx context.Context) {
 		if r.lease.watch(hand) {
 			err = hand.call(handler)
 		}
+		if loss := hand.log.finish(); loss != nil {
+			r.report(fmt.Errorf("message %q: %w", m.JobID(), loss))
+		}
 		if crash, ok := err.(*panicError); ok && !handler.recovers {
 			panicked = true
 			r.report(fmt.Errorf("message %q: %w", m.JobID(), crash))

@@ -11,8 +11,8 @@ import (
 // Handler processes one message. Returning nil completes the message, and an error fails it, unless
 // that comes from [RetryAfter]. ctx ends when the consumer shuts down, or with the cause [ErrLeaseLost],
 // [ErrJobCancelled] or [ErrJobTimedOut]. An error returned after that does not count as a failure, unless
-// it comes from [FailAfter]. A Handler may call [SetProgress] and [SetResult]. It must not ack the message
-// itself, except through [Complete].
+// it comes from [FailAfter]. A Handler may call [SetProgress], [Log] and [SetResult]. It must not ack the
+// message itself, except through [Complete].
 type Handler func(ctx context.Context, m Message) error
 
 // ErrHandlersHang ends a worker when as many of its handlers as its Concurrency go on after their time limit.
@@ -22,7 +22,7 @@ var ErrHandlersHang = errors.New("too many handlers ignore the end of their cont
 // hangGrace is how long such a handler keeps its place.
 const hangGrace = 2 * time.Second
 
-// inHand is the message of a running handler. The handler's context carries it to Complete, SetProgress and SetResult.
+// inHand is the message of a running handler. The handler's context carries it to the functions that report on it.
 type inHand struct {
 	run       *run
 	message   Message
@@ -33,6 +33,7 @@ type inHand struct {
 	stepping  atomic.Bool           // a step is under way or has committed
 	completed atomic.Bool           // a step has committed
 	cancelled atomic.Bool
+	log       jobLog
 
 	// These derive from the contexts of the run, so that a cancel ends no other handler.
 	leased, working   context.Context

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -29,10 +31,36 @@ const (
 // JobRef names a job, which is any message, by its queue and its transaction id.
 type JobRef struct {
 	Queue, ID string
-	Partition string // its pool or ordered partition; empty means the default
+	Partition string // its pool or ordered partition; needed if several of them have the id
 	Group     string // needed if the queue has several, except to cancel the job for all
 
 	WithPayload bool // a look-up or a wait returns the payload too
+	WithHistory bool // and the last attempts, with their errors and logs
+
+	// Duplicate is set by [Client.Enqueue] if the queue had a job with this id, and has stored nothing. After a lost
+	// response, that job may be the one of the call's own first attempt.
+	Duplicate bool
+}
+
+// details returns the parameters that ask for the larger parts of a job.
+func (ref JobRef) details() url.Values {
+	query := url.Values{}
+	if ref.WithPayload {
+		query.Set("payload", "true")
+	}
+	if ref.WithHistory {
+		query.Set("history", "true")
+	}
+	return query
+}
+
+// NotFound returns the error for a job that the broker does not know. It matches [ErrNotFound].
+func (ref JobRef) NotFound() error {
+	text := fmt.Sprintf("queue %q has no job %q", ref.Queue, ref.ID)
+	if ref.Partition != "" {
+		text += fmt.Sprintf(" in partition %q", ref.Partition)
+	}
+	return &Error{Status: http.StatusNotFound, Code: "not_found", Text: text}
 }
 
 // maxJobsAtOnce is the broker's limit for the ids of one look-up.
@@ -57,8 +85,8 @@ func callJob[T any](
 	query := queryOf(map[string]string{"partition": ref.Partition, "group": ref.Group})
 	if action != "" {
 		method, path = http.MethodPost, path+Path(action)
-	} else if ref.WithPayload {
-		query.Set("payload", "true")
+	} else {
+		maps.Copy(query, ref.details())
 	}
 	reply, err := c.send(ctx, repeatable, method, path, query, body)
 	if err == nil {
@@ -97,7 +125,8 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 	first := refs[0]
 	var ids []jobID
 	for _, ref := range refs[:min(len(refs), maxJobsAtOnce)] {
-		if ref.Queue != first.Queue || ref.Group != first.Group || ref.WithPayload != first.WithPayload {
+		asksAlike := ref.WithPayload == first.WithPayload && ref.WithHistory == first.WithHistory
+		if ref.Queue != first.Queue || ref.Group != first.Group || !asksAlike {
 			break
 		}
 		if err := ref.check(); err != nil {
@@ -106,7 +135,7 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 		ids = append(ids, jobID{ref.ID, ref.Partition})
 	}
 	path, query := api("jobs", first.Queue), queryOf(map[string]string{"group": first.Group})
-	query.Set("payload", strconv.FormatBool(first.WithPayload))
+	maps.Copy(query, first.details())
 	if wait > 0 {
 		query.Set("wait", "true")
 		query.Set("timeout", strconv.FormatInt(wait.Milliseconds(), 10))
@@ -126,6 +155,20 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 		return out.Jobs[:1+i], nil
 	}
 	return out.Jobs, nil
+}
+
+// FoundJobs are the jobs with one id, one for each group, without their payloads, progress and results.
+type FoundJobs struct {
+	Jobs    []Job
+	Partial bool // the search has stopped at a limit, so there may be more
+}
+
+// FindJobs looks for an id in all queues that the token may read.
+func (c *Client) FindJobs(ctx context.Context, id string) (FoundJobs, error) {
+	if err := (JobRef{ID: id}).check(); err != nil {
+		return FoundJobs{}, err
+	}
+	return get[FoundJobs](ctx, c, api("jobs"), url.Values{"id": {id}})
 }
 
 // JobQuery selects a page of the jobs of a queue. It needs State, Counts or both.

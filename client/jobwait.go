@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 )
@@ -19,8 +18,7 @@ func (c *Client) WaitForJob(ctx context.Context, ref JobRef) (Job, error) {
 		return Job{}, err
 	}
 	if jobs[0].State == "" {
-		text := fmt.Sprintf("queue %q has no job %q in partition %q", ref.Queue, ref.ID, jobs[0].Partition)
-		return Job{}, &Error{Status: http.StatusNotFound, Code: "not_found", Text: text}
+		return Job{}, ref.NotFound()
 	}
 	return jobs[0], nil
 }

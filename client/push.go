@@ -26,6 +26,10 @@ type Item struct {
 	Priority   int `json:"priority,omitempty"`   // 0 to 9, the most urgent; it needs the queue option priorities
 	TTLSeconds int `json:"ttlSeconds,omitempty"` // for how long it may be delivered once it is in its partition
 
+	// Replace makes it the newest version of the job with its TransactionID, in a job queue. It takes the place of
+	// one that has not started, runs after one that has, and is never a duplicate.
+	Replace bool `json:"replace,omitempty"`
+
 	// [Task.Item] sets these.
 	Name   string `json:"-"`                // of the job
 	Preset string `json:"preset,omitempty"` // as in [QueueConfig], but only if this item creates its queue
@@ -52,6 +56,9 @@ func (c *Client) prepareItems(items []Item) ([]Item, error) {
 		var err error
 		item.Headers, err = c.headersOf(item.Name, item.Headers)
 		err = cmp.Or(item.err, err, c.checkQueue(item.Queue), checkUTF8(item.Queue, item.Partition, item.TransactionID))
+		if err == nil && item.Replace && item.TransactionID == "" { // a random one would replace nothing
+			err = fmt.Errorf("%w: Replace needs a TransactionID", ErrBadRequest)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("item %d: %w", i, err)
 		}

@@ -26,6 +26,7 @@ func Complete(ctx context.Context, t Transaction) (Committed, error) {
 		return Committed{}, errors.New("the handler has already completed its message")
 	}
 	hand.unsettled.Store(new(errStepUnderWay))
+	hand.log.flush()
 	r, m := hand.run, hand.message
 	if !slices.ContainsFunc(hand.later, func(next Message) bool { return next.PartitionID == m.PartitionID }) {
 		r.lease.setEnding(true, m)

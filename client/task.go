@@ -35,7 +35,8 @@ func (t Task[T]) Item(payload T) Item {
 	return Item{Queue: t.Queue, Payload: bytes.TrimSpace(text), Name: t.Name, Preset: presetJobs, err: err}
 }
 
-// Enqueue pushes one item, and returns the reference with which to follow it. A duplicate is no error.
+// Enqueue pushes one item, and returns the reference with which to follow it. A duplicate is no error, and
+// the reference, which says so, is that of the earlier job.
 func (c *Client) Enqueue(ctx context.Context, item Item) (JobRef, error) {
 	results, err := c.Push(ctx, []Item{item})
 	if err != nil {
@@ -45,7 +46,22 @@ func (c *Client) Enqueue(ctx context.Context, item Item) (JobRef, error) {
 	if pushed.Status == "failed" {
 		return JobRef{}, fmt.Errorf("the job was not stored: %s", pushed.Error)
 	}
-	return JobRef{Queue: item.Queue, ID: pushed.TransactionID, Partition: cmp.Or(pushed.Partition, item.Partition)}, nil
+	return JobRef{
+		Queue: item.Queue, ID: pushed.TransactionID, Partition: cmp.Or(pushed.Partition, item.Partition),
+		Duplicate: pushed.Status == "duplicate" && item.TransactionID != "", // a random id can only meet itself
+	}, nil
+}
+
+// FailureNotice is the payload of the job that a queue with the option onFailure sends for each one that fails for
+// good or expires. A Task[FailureNotice] handles it.
+type FailureNotice struct {
+	Queue     string   `json:"queue"`
+	ID        string   `json:"id"`
+	Partition string   `json:"partition"`
+	Group     string   `json:"group,omitempty"`
+	State     JobState `json:"state"` // JobFailed or JobExpired
+	Attempts  int64    `json:"attempts"`
+	Error     string   `json:"error,omitempty"` // its first KiB
 }
 
 // TaskHandler is a task with its handler, for [Client.Work].

@@ -29,6 +29,10 @@ type TimerOp struct {
 	Cron          string            `json:"cron,omitempty"`      // fire at every time that this matches
 	TimeZone      string            `json:"timeZone,omitempty"`  // of Cron; the default is UTC
 
+	// Follow makes the firing a job of its own, although its TransactionID was used before. It then waits for an
+	// unfinished job with that id, instead of being dropped as a duplicate.
+	Follow bool `json:"follow,omitempty"`
+
 	// These are as on an [Item].
 	Priority   int    `json:"priority,omitempty"`
 	TTLSeconds int    `json:"ttlSeconds,omitempty"`
@@ -37,14 +41,17 @@ type TimerOp struct {
 	err        error
 }
 
-// Timer returns the operation that schedules item, with all its options, as the timer key. An item without a
-// TransactionID gets a random one.
+// Timer returns the operation that schedules item, with all its options, as the timer key. Each firing is a job of
+// its own. An item without a TransactionID gets a random one.
 func (item Item) Timer(key string) TimerOp {
+	if item.Replace {
+		item.err = fmt.Errorf("%w: a timer replaces the one with its key, and takes no Replace", ErrBadRequest)
+	}
 	return TimerOp{
 		Queue: item.Queue, Key: key, Delay: time.Duration(item.DelayMs) * time.Millisecond, At: item.DeliverAt,
 		TransactionID: cmp.Or(item.TransactionID, rand.Text()), Payload: item.Payload, Partition: item.Partition,
 		Headers: item.Headers, Priority: item.Priority, TTLSeconds: item.TTLSeconds,
-		Name: item.Name, Preset: item.Preset, err: item.err,
+		Follow: item.TransactionID != "", Name: item.Name, Preset: item.Preset, err: item.err,
 	}
 }
 
@@ -85,8 +92,8 @@ type TimerResult struct {
 // ApplyTimers carries out operations atomically and returns one result for each.
 //
 // A call that only schedules is repeated like a push: if the timer has fired in between, the
-// queue's deduplication window drops its second message. A call that cancels is not repeated,
-// because it would report the timer as absent.
+// queue's deduplication window drops its second message, unless it has Follow. A call that
+// cancels is not repeated, because it would report the timer as absent.
 func (c *Client) ApplyTimers(ctx context.Context, ops ...TimerOp) ([]TimerResult, error) {
 	requests, err := c.timerRequests(ops)
 	if err != nil {

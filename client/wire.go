@@ -28,6 +28,7 @@ type (
 	Identity         = wire.Identity
 	Imported         = wire.Imported
 	Job              = wire.Job
+	JobAttempt       = wire.JobAttempt
 	JobCounts        = wire.JobCounts
 	JobState         = wire.JobState
 	KVNamespace      = wire.KeyCount

@@ -83,10 +83,28 @@ func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
 		for _, one := range pushed {
 			a.IDs = append(a.IDs, one.TransactionID)
 		}
+	case "enqueue":
+		for _, item := range c.items() {
+			pushed, err := d.client.Enqueue(ctx, item)
+			if err != nil {
+				return a, err
+			}
+			a.Duplicates = append(a.Duplicates, pushed.Duplicate)
+		}
+	case "history":
+		return d.history(ctx, ref)
+	case "find":
+		var found client.FoundJobs
+		found, err = d.client.FindJobs(ctx, c.ID)
+		for _, job := range found.Jobs {
+			a.Texts = append(a.Texts, fmt.Sprint(job.Queue, " ", job.Partition, " ", job.State))
+		}
 	case "timer":
 		_, err = d.client.ApplyTimers(ctx, c.timer())
 	case "transaction":
-		t := client.Transaction{Items: c.items(), KV: count, Timers: []client.TimerOp{c.timer()}}
+		t := client.Transaction{KV: count, Timers: []client.TimerOp{c.timer()}}
+		c.MS = 0
+		t.Items = c.items()
 		_, err = d.client.Commit(ctx, t)
 	case "result":
 		return d.result(ctx, ref)
@@ -137,15 +155,25 @@ func (c command) items() (items []client.Item) {
 			item = client.Task[int]{Queue: c.Queue, Name: c.Name}.Item(payload)
 		}
 		item.Partition, item.Headers, item.Priority, item.TTLSeconds = c.Partition, c.Headers, c.Priority, c.TTLSeconds
+		item.TransactionID, item.DelayMs, item.Replace = c.JobID, int64(c.MS), c.Replace
 		items = append(items, item)
 	}
 	return items
 }
 
-func (c command) timer() client.TimerOp {
-	item := c.items()[0]
-	item.DelayMs = int64(c.MS)
-	return item.Timer(c.ID)
+func (c command) timer() client.TimerOp { return c.items()[0].Timer(c.ID) }
+
+// history has a text for each attempt, and after it one for each line of its log.
+func (d *goDriver) history(ctx context.Context, ref client.JobRef) (a answer, err error) {
+	ref.WithHistory = true
+	job, err := d.client.Job(ctx, ref)
+	for _, attempt := range job.History {
+		a.Texts = append(a.Texts, fmt.Sprint(attempt.Attempt, " ", attempt.Outcome, " ", attempt.Error != ""))
+		for _, entry := range attempt.Log {
+			a.Texts = append(a.Texts, entry.Line)
+		}
+	}
+	return a, err
 }
 
 func (d *goDriver) result(ctx context.Context, ref client.JobRef) (a answer, err error) {
@@ -209,7 +237,13 @@ func (d *goDriver) handle(ctx context.Context, m client.Message, payload any) er
 		return err
 	}
 	for {
-		switch a := ask[action](d.test+"/job", q); a.Do {
+		a := ask[action](d.test+"/job", q)
+		for _, line := range a.Lines {
+			client.Log(ctx, line)
+		}
+		switch a.Do {
+		case "log":
+			q.Note = "ok"
 		case "fail":
 			return errors.New("declined")
 		case "failWithCause":
@@ -238,7 +272,8 @@ func (d *goDriver) handle(ctx context.Context, m client.Message, payload any) er
 }
 
 func (a action) step(m *client.Message) client.Transaction {
-	id, items := m.TransactionID, []client.Item{{Queue: a.To, TransactionID: a.ID, Payload: m.Data}}
+	id := m.TransactionID
+	items := []client.Item{{Queue: a.To, TransactionID: a.ID, Payload: m.Data, Replace: a.Replace}}
 	switch a.Do {
 	case "follow":
 		return client.Transaction{Items: items}

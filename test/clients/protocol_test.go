@@ -8,7 +8,8 @@ type command struct {
 	Jobs  bool   `json:"jobs"` // use the client's call for job queues, or declare one
 
 	Options map[string]any `json:"options"`
-	ID      string         `json:"id,omitempty"` // of a job, a timer or a lock
+	ID      string         `json:"id,omitempty"`    // of a job, a timer or a lock
+	JobID   string         `json:"jobId,omitempty"` // of what a push or a timer makes
 	IDs     []string       `json:"ids,omitempty"`
 	State   string         `json:"state,omitempty"`
 
@@ -16,7 +17,8 @@ type command struct {
 	Partition  string            `json:"partition,omitempty"`
 	Name       string            `json:"name,omitempty"`
 	Headers    map[string]string `json:"headers,omitempty"`
-	MS         int               `json:"ms,omitempty"` // the delay of a timer
+	MS         int               `json:"ms,omitempty"` // the delay of a push or a timer
+	Replace    bool              `json:"replace,omitempty"`
 	Priority   int               `json:"priority,omitempty"`
 	TTLSeconds int               `json:"ttlSeconds,omitempty"` // of a timer's job or a lock
 
@@ -36,7 +38,9 @@ type answer struct {
 	IDs    []string `json:"ids,omitempty"`
 	State  string   `json:"state,omitempty"`
 	Result any      `json:"result,omitempty"`
-	Texts  []string `json:"texts,omitempty"` // the errors and warnings that the client has reported
+	Texts  []string `json:"texts,omitempty"` // the errors and warnings that the client has reported, or a job's history
+
+	Duplicates []bool `json:"duplicates,omitempty"` // by pushed job
 }
 
 // question is what a handler, or the block under a lock, asks its test.
@@ -55,4 +59,7 @@ type action struct {
 	MS    int    `json:"ms,omitempty"`
 	To    string `json:"to,omitempty"` // a queue
 	ID    string `json:"id,omitempty"` // of the job that is pushed, or of the timer that is cancelled
+
+	Lines   []string `json:"lines,omitempty"`   // to log first, without waiting
+	Replace bool     `json:"replace,omitempty"` // for the job that is pushed
 }

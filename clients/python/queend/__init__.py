@@ -3,7 +3,7 @@
 from ._dead_letters import FailedJob
 from ._handlers import Handler
 from ._messages import Message, PushOptions, Timer
-from ._queue import JobStatus
+from ._queue import FailureNotice, FoundJobs, JobAttempt, JobStatus, LogLine
 from ._store import Entry
 from ._wire import KvOperation
 from .async_client import AsyncClient, AsyncJobHandle, AsyncKeys, AsyncLock, AsyncQueue
@@ -50,8 +50,11 @@ __all__ = [
     "Entry",
     "Error",
     "FailedJob",
+    "FailureNotice",
+    "FoundJobs",
     "Handler",
     "Job",
+    "JobAttempt",
     "JobHandle",
     "JobStatus",
     "Keys",
@@ -59,6 +62,7 @@ __all__ = [
     "Lock",
     "LockHeld",
     "LockLost",
+    "LogLine",
     "Message",
     "NotCompleted",
     "NotFound",

@@ -33,8 +33,10 @@ class Delivery:
     thread = 0  # the identifier of the one that has called its handler
     work: object = None  # what its handler has returned to be awaited
     retries: int | None = None  # those of its name, which replace the queue's
-    last_call: Future[None] | None = None  # the last progress or step, behind which the next call or the ack waits
+    last_call: Future[None] | None = None  # the last request of its handler, behind which the next or the ack waits
     progress: str | None = None  # the newest, as JSON
+    lines: list[str] | None = None  # those of its log that wait for their turn
+    log_bytes: float = 0  # of all its lines; infinite once the broker takes no more
     step: Future[None] | None = None  # the last atomic step
     refusal_caught: Callable[[], bool] | None = None  # is set when the handler gets the error of that step
     _stopping: threading.Event | None = None

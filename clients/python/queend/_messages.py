@@ -22,6 +22,7 @@ class PushOptions(TypedDict, total=False):
 
     name: str | None  # chooses the handler
     id: str | None  # random by default; a queue stores a repeated id only once
+    replace: bool | None  # takes the place of the job with its id unless that has started, and otherwise runs after it
     partition: str | None  # the messages of a partition run one at a time and in order
     delay: float | None  # in seconds
     priority: int | None  # from 0 to 9, and the highest goes first
@@ -62,6 +63,10 @@ class Builder(Generic[P]):
         item |= {"transactionId": id, "payload": data}
         if delay := options.get("delay"):
             item["delayMs"] = math.ceil(delay * 1000)
+        if options.get("replace"):
+            if not options.get("id"):
+                raise ValueError("replace needs the id of the job")
+            item["replace"] = True
         return Message(self.name, id, options.get("partition"), _json.encode(item), options)
 
     def timer(
@@ -75,7 +80,7 @@ class Builder(Generic[P]):
     ) -> Timer:
         """Builds a timer that pushes data after delay seconds, or at each time of cron. It replaces its namesake.
 
-        If data is a message, the timer pushes its payload with its options.
+        Each firing is a job of its own. If data is a message, the timer pushes its payload with its options.
         """
         _checks.text("the key of a timer", key, required=True)
         _checks.text("cron", cron)
@@ -88,6 +93,8 @@ class Builder(Generic[P]):
         delay = options.get("delay")
         if cron is None and delay is None:
             raise ValueError("a timer needs cron or delay")
+        if options.get("replace"):
+            raise ValueError("a timer replaces the one with its key, and takes no replace")
         if cron is None and time_zone is not None:
             raise ValueError("time_zone needs cron")
         operation |= {"op": "schedule", "timerKey": key}
@@ -96,6 +103,8 @@ class Builder(Generic[P]):
         operation["txn"] = options.get("id") or (new_id() if cron is None else key)
         if cron is not None:
             operation["cron"] = cron
+        elif options.get("id"):
+            operation["follow"] = True
         if delay is not None:
             operation["delayMs"] = math.ceil(delay * 1000)
         if time_zone is not None:
@@ -146,6 +155,8 @@ def check_options(options: PushOptions) -> None:
         raise TypeError(f"{min(unknown)!r} is no option; a push has {', '.join(PushOptions.__annotations__)}")
     _checks.text("name", options.get("name"))
     _checks.text("id", options.get("id"))
+    if not isinstance(options.get("replace"), bool | None):
+        raise TypeError(f"replace must be True or False, not {options['replace']!r}")
     _checks.text("partition", options.get("partition"), empty=True)
     _checks.seconds("delay", options.get("delay"))
     _checks.whole("priority", options.get("priority"), 0, 9)

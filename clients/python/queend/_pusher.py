@@ -16,15 +16,17 @@ from .errors import OutcomeUnknown, Overloaded, PartlyPushed, Refused, StorageFu
 MAX_ITEMS = 1000
 MAX_BYTES = 1 << 20  # of a request with several items
 
+Pushed = tuple[str | None, bool]  # the partition of a message, and whether it is a duplicate
+
 
 @dataclass
 class _Call:
-    """One push or push_many. Its future gets the partition of each message."""
+    """One push or push_many."""
 
-    future: Future[list[str | None]]
+    future: Future[list[Pushed]]
     deadline: float  # moves on whenever the broker takes some of the items
     messages: list[Message]
-    partitions: list[str | None]
+    pushed: list[Pushed]
     unsettled: int
     errors: dict[int, BaseException] = field(default_factory=dict)
     halted: dict[str | None, Exception] = field(default_factory=dict)  # partitions where an item would follow a hole
@@ -38,7 +40,7 @@ class _Call:
         if self.errors:
             self.future.set_exception(self._failure())
         else:
-            self.future.set_result(self.partitions)
+            self.future.set_result(self.pushed)
 
     def _failure(self) -> BaseException:
         first = self.errors[min(self.errors)]
@@ -67,13 +69,13 @@ class Pusher:
         self._callers: set[int] = set()  # the threads of the application that are sending
         self._waiting: dict[str, deque[_Item]] = {}  # by queue; an entry exists while a thread sends for it
 
-    def push(self, messages: list[Message], *, blocking: bool) -> Future[list[str | None]]:
-        """Pushes messages of one queue, and returns their partitions.
+    def push(self, messages: list[Message], *, blocking: bool) -> Future[list[Pushed]]:
+        """Pushes messages of one queue.
 
         A blocking caller that finds nobody sending does so itself, so a lone producer needs no other thread.
         """
-        partitions = [message.partition for message in messages]
-        call = _Call(Future(), time.monotonic() + self._transport.timeout, messages, partitions, len(messages))
+        pushed: list[Pushed] = [(None, False)] * len(messages)
+        call = _Call(Future(), time.monotonic() + self._transport.timeout, messages, pushed, len(messages))
         if not messages:
             call.future.set_result([])
             return call.future
@@ -156,7 +158,8 @@ class Pusher:
         errors: list[Exception | None] = []
         for (message, call, index), result in zip(batch, results, strict=True):
             call.deadline = deadline
-            call.partitions[index] = result.get("partition", message.partition)
+            duplicate = result["status"] == "duplicate" and bool(message.options.get("id"))  # a random id meets itself
+            call.pushed[index] = (result.get("partition", message.partition), duplicate)
             errors.append(Refused(result.get("error", "the push has failed")) if result["status"] == "failed" else None)
         return errors
 

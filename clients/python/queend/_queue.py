@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypedDict, TypeVar
 
 from . import _checks, _json, _wire
 from ._messages import Timer
@@ -20,6 +20,25 @@ STATES = (*UNFINISHED, "completed", "failed", "expired", "cancelled", "skipped",
 
 
 @dataclass(frozen=True)
+class LogLine:
+    at: str  # in ISO 8601, like the times of an attempt
+    line: str
+
+
+@dataclass(frozen=True)
+class JobAttempt:
+    """One delivery of a job. A member is None if it is not known."""
+
+    attempt: int  # counts from 1, and again after the retry of a failed job
+    outcome: str | None  # "running", "completed", "failed", "postponed" or "lost"
+    started_at: str
+    ended_at: str | None
+    worker: str | None
+    error: str | None
+    log: tuple[LogLine, ...]
+
+
+@dataclass(frozen=True)
 class JobStatus(Generic[R]):
     """What the broker knows about a job. A member is None if it is not known."""
 
@@ -32,6 +51,32 @@ class JobStatus(Generic[R]):
     progress: Any
     result: R | None
     partition: str | None
+    queue: str
+    group: str
+    history: tuple[JobAttempt, ...]  # its last attempts, the oldest first, if the call has asked for them
+
+
+@dataclass(frozen=True)
+class FoundJobs:
+    """The jobs with one id, one for each group, without their progress and results."""
+
+    jobs: list[JobStatus[Any]]
+    partial: bool  # the search has stopped at a limit, so there may be more
+
+
+class _NoticeDetails(TypedDict, total=False):
+    group: str
+    error: str  # its first KiB
+
+
+class FailureNotice(_NoticeDetails):
+    """The payload of the job that a queue with the option onFailure sends for each one that fails or expires."""
+
+    queue: str
+    id: str
+    partition: str
+    state: Literal["failed", "expired"]
+    attempts: int
 
 
 @dataclass(frozen=True)
@@ -107,8 +152,8 @@ class JobRef:
         _checks.text("id", self.id, required=True)
         _checks.text("partition", self.partition, empty=True)
 
-    def status(self) -> JobStatus[Any]:
-        return status_of(self._look_up())
+    def status(self, history: bool = False) -> JobStatus[Any]:
+        return status_of(self._look_up(history="true" if history else None))
 
     def cancel(self) -> JobStatus[Any]:
         return self._change("cancel", repeatable=True)
@@ -123,8 +168,8 @@ class JobRef:
             raise Conflict(f"job {self.id!r} is {job['state']}, and has no dead letter to delete", code="conflict")
         self.queue.delete_dead_letter(job["deadLetterId"])
 
-    def _look_up(self) -> _wire.Job:
-        job: _wire.Job = self.queue.transport.request(Request(self.route(), "state"), repeatable=True)
+    def _look_up(self, **query: object) -> _wire.Job:
+        job: _wire.Job = self.queue.transport.request(Request(self.route(**query), "state"), repeatable=True)
         return job
 
     def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
@@ -134,6 +179,12 @@ class JobRef:
     def route(self, *action: str, **query: object) -> str:
         queue = self.queue
         return route("jobs", queue.name, self.id, *action, partition=self.partition or None, group=queue.group, **query)
+
+
+def find_jobs(transport: Transport, id: str) -> FoundJobs:
+    _checks.text("id", id, required=True)
+    found: _wire.FoundJobs = transport.request(Request(route("jobs", id=id), "jobs"), repeatable=True)
+    return FoundJobs([status_of(job) for job in found["jobs"]], found.get("partial", False))
 
 
 def status_of(job: _wire.Job) -> JobStatus[Any]:
@@ -147,4 +198,19 @@ def status_of(job: _wire.Job) -> JobStatus[Any]:
         progress=job.get("progress"),
         result=job.get("result"),
         partition=job.get("partition"),
+        queue=job["queue"],
+        group=job["group"],
+        history=tuple(map(_attempt_of, job.get("history", ()))),
+    )
+
+
+def _attempt_of(attempt: _wire.JobAttempt) -> JobAttempt:
+    return JobAttempt(
+        attempt=attempt["attempt"],
+        outcome=attempt.get("outcome"),
+        started_at=attempt["startedAt"],
+        ended_at=attempt.get("endedAt"),
+        worker=attempt.get("worker"),
+        error=attempt.get("error"),
+        log=tuple(LogLine(each["at"], each["line"]) for each in attempt.get("log", ())),
     )

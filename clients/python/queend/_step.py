@@ -1,4 +1,4 @@
-"""The requests of a handler: its progress and its atomic step.
+"""The requests of a handler: its progress, its log and its atomic step.
 
 Those of one job run one after another, in a pool, and go on even if the handler does not wait for them.
 """
@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import dataclasses
 import itertools
+import math
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -16,10 +17,14 @@ from ._acker import Ack
 from ._lease import Delivery
 from ._queue import OWN_GROUP, JobRef
 from ._transaction import Transaction
-from ._transport import Request, route
+from ._transport import Request, log, route
 from .errors import Conflict, Error, OutcomeUnknown, Refused, Stopped, StorageFull, Unauthorized, Unavailable
 
 ROOM_SECONDS = 1  # between two attempts while the disk is full
+LOG_SECONDS = 5  # for one request of the log, for which the ack waits
+MAX_LOG_BYTES = 64 << 10  # the broker's limit for one attempt
+LINE_OVERHEAD = 8  # what it counts for a line besides the text
+MAX_LINE_BYTES = 8 << 10  # so that one line cannot use up the log
 
 _pool = _runtime.PerProcess(lambda: _runtime.Pool(_runtime.MAX_CALLS))
 
@@ -31,6 +36,22 @@ def report(delivery: Delivery, progress: str) -> Future[None]:
             return _ended(delivery)
         delivery.progress = progress
         return _in_turn(delivery, lambda: _report(delivery))
+
+
+def add_line(delivery: Delivery, value: object) -> None:
+    """Starts to store a line, together with those that arrive while it waits. It is dropped after the job's end."""
+    try:
+        encoded = str(value)[:MAX_LINE_BYTES].encode(errors="replace")[:MAX_LINE_BYTES]
+    except Exception:
+        encoded = b"(the line cannot be read)"
+    with delivery.lease.lock:
+        if delivery.closed or delivery.log_bytes > MAX_LOG_BYTES:
+            return
+        delivery.log_bytes += len(encoded) + LINE_OVERHEAD
+        if delivery.lines is None:
+            delivery.lines = []
+            _in_turn(delivery, lambda: _store_lines(delivery))
+        delivery.lines.append(encoded.decode(errors="ignore"))
 
 
 def start(delivery: Delivery, result: object, transaction: Transaction) -> Future[None]:
@@ -128,6 +149,38 @@ def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
     except Conflict as error:
         raise delivery.lose(str(error)) from error
     return stored
+
+
+def _store_lines(delivery: Delivery) -> None:
+    """Does not repeat its request after a lost response, which could store the lines twice."""
+    lease = delivery.lease
+    with lease.lock:
+        lines = delivery.lines
+        delivery.lines = None
+    if not lines or not lease.holds(delivery):
+        return
+    body: _wire.LogRequest = {"leaseId": lease.id, "partition": delivery.message["partition"], "lines": lines}
+    request = Request(route("jobs", lease.queue.name, delivery.transaction_id, "log"), "stored", _json.encode(body))
+    deadline = min(time.monotonic() + LOG_SECONDS, lease.limit - 1)  # the ack must come within maxRunSeconds
+    transport = lease.queue.transport
+    try:
+        answer: _wire.LogStored = transport.request(request, repeatable=False, deadline=deadline, urgent=True)
+    except Conflict:  # the lease has ended, which its renewal reports
+        _end_log(delivery)
+    except Error as error:
+        log.warning("lines of the log of job %r are left out: %s", delivery.id, error)
+    else:
+        if answer["cancelled"]:
+            delivery.stop("cancelled")
+        if answer["stored"] < len(lines):
+            _end_log(delivery)
+            log.warning("lines of the log of job %r are left out: the broker has no room for them", delivery.id)
+
+
+def _end_log(delivery: Delivery) -> None:
+    with delivery.lease.lock:
+        delivery.lines = None
+        delivery.log_bytes = math.inf
 
 
 def _take(delivery: Delivery, result: str | Exception | None, transaction: Transaction) -> None:

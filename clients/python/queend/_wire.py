@@ -12,6 +12,7 @@ class PushedItem(TypedDict, total=False):
     priority: int
     ttlSeconds: int
     headers: dict[str, str]
+    replace: bool
     preset: str
 
 
@@ -26,6 +27,7 @@ class TimerOperation(TypedDict, total=False):
     queue: str
     timerKey: str
     txn: str
+    follow: bool
     payload: str
     delayMs: float
     cron: str
@@ -45,9 +47,26 @@ class ConfigureRequest(TypedDict, total=False):
     options: dict[str, Any]
 
 
+class JobLogLine(TypedDict, total=False):
+    at: str
+    line: str
+
+
+class JobAttempt(TypedDict, total=False):
+    attempt: int
+    outcome: str
+    startedAt: str
+    endedAt: str
+    worker: str
+    error: str
+    log: list[JobLogLine]
+
+
 class Job(TypedDict, total=False):
     id: str
+    queue: str
     partition: str
+    group: str
     state: str
     attempts: int
     error: str
@@ -57,6 +76,12 @@ class Job(TypedDict, total=False):
     result: Any
     incomplete: bool
     deadLetterId: str
+    history: list[JobAttempt]
+
+
+class FoundJobs(TypedDict, total=False):
+    jobs: list[Job]
+    partial: bool
 
 
 class DeadLetterRow(TypedDict, total=False):
@@ -128,6 +153,17 @@ class ProgressRequest(TypedDict, total=False):
 
 class ProgressStored(TypedDict, total=False):
     cancelled: bool
+
+
+class LogRequest(TypedDict, total=False):
+    leaseId: str
+    partition: str
+    lines: list[str]
+
+
+class LogStored(TypedDict, total=False):
+    cancelled: bool
+    stored: int
 
 
 class TxnAnswer(TypedDict, total=False):

@@ -12,7 +12,7 @@ from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
-from ._queue import JobRef, JobStatus, QueueRef
+from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
 from ._runtime import spawn, wait
 from ._session import Session
 from ._store import Entry, Namespace
@@ -59,6 +59,9 @@ class AsyncClient:
         transaction = Transaction(push, kv, timers)
         await wait(lambda: transaction.commit(self._transport))
 
+    async def find_jobs(self, id: str) -> FoundJobs:
+        return await wait(lambda: find_jobs(self._transport, id))
+
     def keys(self, namespace: str) -> "AsyncKeys":
         return AsyncKeys(Namespace(self._transport, namespace))
 
@@ -94,10 +97,10 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         return await self._push(self._messages(items), Any)
 
     async def _push(self, messages: list[Message], result_type: Any) -> "list[AsyncJobHandle[R]]":
-        partitions = await asyncio.wrap_future(self._session.pusher.get().push(messages, blocking=False))
+        pushed = await asyncio.wrap_future(self._session.pusher.get().push(messages, blocking=False))
         return [
-            AsyncJobHandle(JobRef(self._queue, message.id, partition, result_type), self._session)
-            for message, partition in zip(messages, partitions, strict=True)
+            AsyncJobHandle(JobRef(self._queue, message.id, partition, result_type), self._session, duplicate)
+            for message, (partition, duplicate) in zip(messages, pushed, strict=True)
         ]
 
     def job(self, id: str, *, partition: str | None = None) -> "AsyncJobHandle[R]":
@@ -176,14 +179,15 @@ class AsyncQueue(Builder[P], Generic[P, R]):
 class AsyncJobHandle(Generic[R]):
     """Works like queend.JobHandle, which describes the methods."""
 
-    def __init__(self, job: JobRef, session: Session) -> None:
+    def __init__(self, job: JobRef, session: Session, duplicate: bool = False) -> None:
         self.id = job.id
         self.partition = job.partition
+        self.duplicate = duplicate
         self._job = job
         self._session = session
 
-    async def status(self) -> JobStatus[Any]:
-        return await wait(self._job.status)
+    async def status(self, *, history: bool = False) -> JobStatus[Any]:
+        return await wait(lambda: self._job.status(history))
 
     async def result(self, timeout: float | None = None) -> R:
         result: R = await asyncio.wrap_future(self._session.results.get().wait(self._job, timeout))

@@ -11,7 +11,7 @@ from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
-from ._queue import JobRef, JobStatus, QueueRef
+from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
 from ._runtime import block
 from ._session import Session
 from ._store import Entry, Namespace
@@ -66,6 +66,10 @@ class Client:
         """Pushes messages, changes keys and sets timers, all or none. It is not repeated after a lost response."""
         Transaction(push, kv, timers).commit(self._transport)
 
+    def find_jobs(self, id: str) -> FoundJobs:
+        """Looks for the id of a job in all queues that the token may read."""
+        return find_jobs(self._transport, id)
+
     def keys(self, namespace: str) -> "Keys":
         return Keys(Namespace(self._transport, namespace))
 
@@ -106,14 +110,14 @@ class Queue(Builder[P], Generic[P, R]):
         return self._push(self._messages(items), Any)
 
     def _push(self, messages: list[Message], result_type: Any) -> "list[JobHandle[R]]":
-        partitions = block(self._session.pusher.get().push(messages, blocking=True))
+        pushed = block(self._session.pusher.get().push(messages, blocking=True))
         return [
-            JobHandle(JobRef(self._queue, message.id, partition, result_type), self._session)
-            for message, partition in zip(messages, partitions, strict=True)
+            JobHandle(JobRef(self._queue, message.id, partition, result_type), self._session, duplicate)
+            for message, (partition, duplicate) in zip(messages, pushed, strict=True)
         ]
 
     def job(self, id: str, *, partition: str | None = None) -> "JobHandle[R]":
-        """Returns the handle of a job. It needs the partition, if the job was pushed to one."""
+        """Returns the handle of a job. It needs the partition only if several have the id."""
         return JobHandle(JobRef(self._queue, id, partition), self._session)
 
     def list_jobs(self, state: str) -> Iterator[JobStatus[R]]:
@@ -219,16 +223,22 @@ class Queue(Builder[P], Generic[P, R]):
 
 
 class JobHandle(Generic[R]):
-    """Follows one job. Its methods raise NotFound if the broker does not know that."""
+    """Follows one job. Its methods raise NotFound if the broker does not know that.
 
-    def __init__(self, job: JobRef, session: Session) -> None:
+    duplicate says that its push has stored nothing, because the queue had a job with this id, which it follows. After
+    a lost response, that job may be the one of the push's own first attempt.
+    """
+
+    def __init__(self, job: JobRef, session: Session, duplicate: bool = False) -> None:
         self.id = job.id
         self.partition = job.partition
+        self.duplicate = duplicate
         self._job = job
         self._session = session
 
-    def status(self) -> JobStatus[Any]:
-        return self._job.status()
+    def status(self, *, history: bool = False) -> JobStatus[Any]:
+        """history adds the last attempts, with their errors and logs."""
+        return self._job.status(history)
 
     def result(self, timeout: float | None = None) -> R:
         """Waits for the result, also across a restart of the broker. Raises NotCompleted or ResultTimeout."""

@@ -50,6 +50,13 @@ class _Job(Generic[P]):
         """Is set when the handler should stop. An async handler is also cancelled then."""
         return self._delivery.stopping
 
+    def log(self, line: object) -> None:
+        """Adds a line of up to 8 KiB to the job's history. It neither waits nor raises.
+
+        The lines are stored in order, and before the ack. An attempt has 64 KiB for them.
+        """
+        _step.add_line(self._delivery, line)
+
     def raise_if_stopping(self) -> None:
         """Raises Stopped if the handler should stop. Returning instead would complete the job."""
         if self.stop_reason:

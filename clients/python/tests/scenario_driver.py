@@ -123,8 +123,21 @@ class Driver:
                 threads = 1 if options["partition"] else 32
                 handles = await self.all(lambda data: queue.push(data, **options), payloads, threads)
                 return {"ids": [handle.id for handle in handles]}
+            case "enqueue":
+                options |= {"id": command.get("jobId"), "delay": delay, "replace": command.get("replace")}
+                handles = await self.all(lambda data: queue.push(data, **options), payloads, 1)
+                return {"duplicates": [handle.duplicate for handle in handles]}
+            case "history":
+                texts = []
+                for each in (await settled(queue.job(id).status(history=True))).history:
+                    texts.append(f"{each.attempt} {each.outcome} {json.dumps(bool(each.error))}")
+                    texts += [entry.line for entry in each.log]
+                return {"texts": texts}
+            case "find":
+                found = await settled(self.client.find_jobs(id))
+                return {"texts": [f"{job.queue} {job.partition} {job.state}" for job in found.jobs]}
             case "timer":
-                await settled(queue.schedule(id, payloads[0], delay=delay, **options))
+                await settled(queue.schedule(id, payloads[0], id=command.get("jobId"), delay=delay, **options))
             case "transaction":
                 timer = queue.timer(id, payloads[0], delay=delay)
                 await settled(self.client.transaction(push=map(queue.message, payloads), kv=[COUNT], timers=[timer]))
@@ -160,7 +173,11 @@ class Driver:
         question = {"id": job.id, "name": job.name or "", "data": job.data, "text": str(job.data), "note": ""}
         while True:
             action = await self.ask("/job", question)
-            if action["do"] == "await":
+            for line in action.get("lines", []):
+                job.log(line)
+            if action["do"] == "log":
+                question["note"] = "ok"
+            elif action["do"] == "await":
                 await self.until_told(job.stopping)
                 question["note"] = job.stop_reason
             elif action["do"] in ("progress", "step", "follow", "cancelTimer"):
@@ -174,7 +191,7 @@ class Driver:
         to = self.client.queue(action["to"])
         if action["do"] == "cancelTimer":
             return job.complete(timers=[to.timer_cancellation(action["id"])])
-        push = [to.message(job.data, id=action.get("id"))]
+        push = [to.message(job.data, id=action.get("id"), replace=action.get("replace"))]
         if action["do"] == "follow":
             return job.complete(push=push)
         return job.complete(push=push, kv=[COUNT], timers=[to.timer(job.id, job.data, delay=3600)])

@@ -1,5 +1,5 @@
 import { check, checkCount, checkOptions, FUNCTION, NAME, TEXT } from './check.js';
-import { type ClientOptions, Connection } from './connection.js';
+import { type ClientOptions, Connection, query } from './connection.js';
 import { LockHeld } from './errors.js';
 import type { Place } from './handle.js';
 import { Keys } from './keys.js';
@@ -8,6 +8,7 @@ import { Pusher } from './pusher.js';
 import { Queue } from './queue.js';
 import { Results } from './results.js';
 import { Draft, type Transaction } from './transaction.js';
+import type { FoundJobs } from './wire.js';
 
 /** The workers of a queue belong to `group`, and its handles show that group's view. Each group gets all jobs. */
 export interface GroupOptions {
@@ -36,6 +37,13 @@ export class Queend {
   queue<Data = unknown, Result = unknown>(name: string, options: GroupOptions = {}): Queue<Data, Result> {
     checkCount(arguments.length, 2);
     return new Queue(this.#place(name, options));
+  }
+
+  /** Looks for the id of a job in all queues that the token may read. */
+  async findJobs(id: string): Promise<FoundJobs> {
+    checkCount(arguments.length, 1);
+    check('the id of a job', id, NAME);
+    return this.#connection.send({ path: `/jobs?${query({ id })}`, has: 'jobs' });
   }
 
   keys<Value = unknown>(namespace: string): Keys<Value> {

@@ -64,6 +64,15 @@ export class ResultLeftOut extends QueendError {
   }
 }
 
+/** A worker's onError gets this for lines of `job.log` that were not stored. */
+export class LogLeftOut extends QueendError {
+  override readonly name = 'LogLeftOut';
+
+  constructor(cause: unknown) {
+    super(`lines of the job's log are left out: ${messageOf(cause)}`, { cause });
+  }
+}
+
 /** A job has failed because its worker has no handler for its name. */
 export class UnknownJob extends QueendError {
   override readonly name = 'UnknownJob';

@@ -1,4 +1,4 @@
-import { checkCount, checkOptions, SIGNAL } from './check.js';
+import { BOOLEAN, checkCount, checkOptions, SIGNAL } from './check.js';
 import { type Connection, query } from './connection.js';
 import { NotCompleted, Refused } from './errors.js';
 import { exact } from './json.js';
@@ -21,19 +21,33 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+export interface StatusOptions extends CallOptions {
+  /** Adds the last attempts, with their errors and logs. */
+  history?: boolean;
+}
+
 /** Follows one job. For an id that the broker does not know, its calls throw Refused with the status 404. */
 export class JobHandle<Result = unknown> {
+  /**
+   * Its push has stored nothing, because the queue had a job with this id, which the handle follows. After a lost
+   * response, that job may be the one of the push's own first attempt.
+   */
+  readonly duplicate: boolean;
+
   readonly #place: Place;
 
   /** @internal */
-  constructor(place: Place, readonly id: string, readonly partition?: string) {
+  constructor(place: Place, readonly id: string, readonly partition?: string, duplicate = false) {
+    this.duplicate = duplicate;
     this.#place = place;
   }
 
-  async status(options: CallOptions = {}): Promise<JobStatus<Result>> {
-    const signal = signalOf(options, arguments.length);
+  async status(options: StatusOptions = {}): Promise<JobStatus<Result>> {
+    checkCount(arguments.length, 1);
+    checkOptions(options, { signal: SIGNAL, history: BOOLEAN });
+    const { signal, history } = options;
     const { group, partition } = this.#name;
-    const path = `${jobPath(this.#name)}?${query({ group, partition })}`;
+    const path = `${jobPath(this.#name)}?${query({ group, partition, history })}`;
     return this.#place.connection.send({ path, has: 'state', signal });
   }
 

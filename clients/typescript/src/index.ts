@@ -2,15 +2,15 @@
 
 export { Queend } from './client.js';
 export {
-  DeadLetter, LockHeld, LockLost, NotCompleted, OutcomeUnknown, PartlyPushed, QueendError, Refused, ResultLeftOut,
-  RetryLater, RolledBack, Stopped, Unavailable, UnknownJob,
+  DeadLetter, LockHeld, LockLost, LogLeftOut, NotCompleted, OutcomeUnknown, PartlyPushed, QueendError, Refused,
+  ResultLeftOut, RetryLater, RolledBack, Stopped, Unavailable, UnknownJob,
 } from './errors.js';
 export { InexactNumber } from './json.js';
 export { startBroker, type TestBroker } from './testing.js';
 
 export type { GroupOptions } from './client.js';
 export type { ClientOptions } from './connection.js';
-export type { CallOptions, JobHandle } from './handle.js';
+export type { CallOptions, JobHandle, StatusOptions } from './handle.js';
 export type { Job, Step } from './job.js';
 export type { Keys } from './keys.js';
 export type { DeadJob, DeadLetterFilter, DeadLetters } from './letters.js';
@@ -20,6 +20,7 @@ export type { Producer, PushOptions, TimerOptions } from './producer.js';
 export type { Queue } from './queue.js';
 export type { Transaction } from './transaction.js';
 export type {
-  Delivered, Expiry, JobState, JobStatus, KeyOperation, Message, QueueOptions, TimerOperation,
+  Delivered, Expiry, FailureNotice, FoundJobs, JobAttempt, JobState, JobStatus, KeyOperation, Message, QueueOptions,
+  TimerOperation,
 } from './wire.js';
 export type { Worker, WorkerOptions } from './worker.js';

@@ -1,14 +1,19 @@
 import { Call } from './call.js';
 import { ANY, checkCount, checkOptions } from './check.js';
-import { type Outcome, OutcomeUnknown, Refused, ResultLeftOut, RolledBack, Stopped, Unavailable } from './errors.js';
+import {
+  LogLeftOut, type Outcome, OutcomeUnknown, Refused, ResultLeftOut, RolledBack, Stopped, Unavailable,
+} from './errors.js';
 import { JobHandle, type Place } from './handle.js';
 import { NAME_HEADER } from './headers.js';
 import type { Lease } from './lease.js';
+import { Log } from './log.js';
 import { ignoreUnhandledStops } from './rejections.js';
 import { jobPath } from './results.js';
 import type { Ending } from './run.js';
 import { Draft, type Transaction } from './transaction.js';
-import type { Ack, Delivered } from './wire.js';
+import type { Ack, Delivered, LogStored } from './wire.js';
+
+const LOG_MS = 5000; // for one request of the log, for which the ack waits
 
 /** One delivery of a message to a handler. */
 export interface Job<Data = unknown, Result = unknown> {
@@ -29,6 +34,12 @@ export interface Job<Data = unknown, Result = unknown> {
    * stored, only the last is sent. Each is a durable write, so report about once a second.
    */
   readonly progress: (value: unknown) => Promise<void>;
+
+  /**
+   * Adds a line of up to 8 KiB to the job's history, formatted as by console.log. It neither waits nor throws. The
+   * lines are stored in order, and before the ack. An attempt has 64 KiB for them.
+   */
+  readonly log: (...values: unknown[]) => void;
 
   /**
    * Completes the job and commits the step with it, once however often the job is delivered. After a success the job
@@ -69,6 +80,7 @@ export class Delivery implements Job {
   readonly #owner: Owner;
   #controller?: AbortController; // a signal is costly, so it is made only if the handler reads it
   #unsent?: { body: string; stored: Promise<void> }; // the progress that waits for its turn
+  #log?: Log;
 
   constructor(owner: Owner, readonly message: Delivered) {
     this.#owner = owner;
@@ -108,7 +120,14 @@ export class Delivery implements Job {
     return { transactionId, partitionId, leaseId, ...outcome };
   }
 
-  // These two are properties, so that a handler can destructure its job.
+  // These three are properties, so that a handler can destructure its job.
+  get log(): Job['log'] {
+    return (...values) => {
+      const log = (this.#log ??= new Log());
+      if (log.add(values)) this.calls = Promise.resolve(this.calls).then(() => this.#storeLines(log));
+    };
+  }
+
   readonly progress = (...values: unknown[]): Promise<void> => this.#call(this.#progress(values));
   readonly complete = (step: Step = {}, ...surplus: unknown[]): Promise<void> => {
     if (this.isEnding) return this.#call(Promise.reject(new TypeError('the job has ended, or is being completed')));
@@ -153,6 +172,28 @@ export class Delivery implements Job {
     } catch (cause) {
       if (!(cause instanceof Refused && cause.status === 409)) throw cause;
       this.stop(new Stopped('lost', { cause }));
+    }
+  }
+
+  /** It is not repeated, which could store the lines twice. It has no signal, as a handler may say why it stops. */
+  async #storeLines(log: Log): Promise<void> {
+    const lines = log.take();
+    if (lines.length === 0 || this.isCompleted || this.isLost) return log.end();
+    const { connection, queue } = this.#owner.place;
+    const { transactionId, leaseId, partition } = this.message;
+    const path = `${jobPath({ queue, id: transactionId })}/log`;
+    const body = JSON.stringify({ leaseId, partition, lines });
+    try {
+      const deadline = Math.min(performance.now() + LOG_MS, this.lease.limit);
+      const request = { path, body, has: 'stored', once: true, deadline };
+      const { cancelled, stored } = await connection.send<LogStored>(request);
+      if (cancelled) this.stop(new Stopped('cancelled'));
+      if (stored === lines.length) return;
+      log.end();
+      this.#owner.report(new LogLeftOut('the broker has no room for them'), this);
+    } catch (cause) {
+      if (cause instanceof Refused && cause.status === 409) log.end(); // the job has ended, or a renewal reports this
+      else this.#owner.report(new LogLeftOut(cause), this);
     }
   }
 

@@ -25,6 +25,7 @@ export const QUEUE_OPTIONS: Rules<QueueOptions & { jobs?: boolean }> = {
   namespace: TEXT,
   offloadAfterSeconds: COUNT,
   onExpiry: oneOf('drop', 'deadLetter'),
+  onFailure: TEXT,
   overflow: oneOf('reject', 'dropOldest'),
   partitionIdleSeconds: COUNT,
   priorities: BOOLEAN,

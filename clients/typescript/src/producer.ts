@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import {
-  ANY, between, check, checkCount, checkOptions, HEADERS, milliseconds, NAME, POSITIVE, type Rule, type Rules, TEXT,
+  ANY, between, BOOLEAN, check, checkCount, checkOptions, HEADERS, milliseconds, NAME, POSITIVE, type Rule, type Rules,
+  TEXT,
 } from './check.js';
 import { PartlyPushed } from './errors.js';
 import { JobHandle, type Place } from './handle.js';
@@ -8,8 +9,10 @@ import { headersFor } from './headers.js';
 import type { Message, TimerOperation } from './wire.js';
 
 export interface PushOptions {
-  /** A second push with this id is dropped within the queue's dedupWindowSeconds. The default is a random one. */
+  /** A push is dropped while a job with its id is unfinished, or within dedupWindowSeconds. The default is random. */
   id?: string;
+  /** Takes the place of the job with its id unless that has started, and otherwise runs after it. */
+  replace?: boolean;
   /** The jobs of a partition run one at a time and in order. */
   partition?: string;
   delayMs?: number;
@@ -20,8 +23,9 @@ export interface PushOptions {
   headers?: Record<string, string>;
 }
 
-/** A timer fires once after a delay, or at each time of a crontab expression. */
-export type TimerOptions = Omit<PushOptions, 'delayMs'> & ({ delayMs: number } | { cron: string; timeZone?: string });
+/** A timer fires once after a delay, or at each time of a crontab expression. Each firing is a job of its own. */
+export type TimerOptions =
+  Omit<PushOptions, 'delayMs' | 'replace'> & ({ delayMs: number } | { cron: string; timeZone?: string });
 
 /** @internal The options that the broker takes under the same names. */
 export const TERMS = {
@@ -32,9 +36,9 @@ export const TERMS = {
   headers: HEADERS,
 };
 
-const PUSH: Rules<PushOptions> = { id: NAME, ...TERMS };
+const PUSH: Rules<PushOptions> = { id: NAME, replace: BOOLEAN, ...TERMS };
 const ONE_OF_MANY = { data: ANY, ...PUSH };
-const TIMER: Rules<TimerOptions> = { ...PUSH, cron: NAME, timeZone: NAME };
+const TIMER: Rules<TimerOptions> = { id: NAME, ...TERMS, cron: NAME, timeZone: NAME };
 const PAYLOAD: Rule = ['JSON', (data) => typeof data !== 'function' && typeof data !== 'symbol'];
 const ITERABLE: Rule = ['iterable', (jobs) => Symbol.iterator in Object(jobs)];
 
@@ -53,21 +57,23 @@ export class Producer<Data, Result> {
   async push(data: Data, options: PushOptions = {}): Promise<JobHandle<Result>> {
     checkCount(arguments.length, 2);
     const message = this.message(data, options);
-    return this.#store(message, this.#place.connection.encode(message));
+    return this.#store(message, this.#place.connection.encode(message), options.id);
   }
 
   /** Pushes several jobs in order. It waits for all of them, and throws PartlyPushed if any has failed. */
   async pushMany(jobs: Iterable<{ data: Data } & PushOptions>): Promise<JobHandle<Result>[]> {
     checkCount(arguments.length, 1);
     check('the jobs', jobs, ITERABLE);
+    const givenIds: (string | undefined)[] = [];
     const messages = Array.from(jobs, (job) => {
       checkOptions(job, ONE_OF_MANY);
       if (!('data' in job)) throw new TypeError('each job of pushMany needs its payload in the member data');
       const { data, ...options } = job;
+      givenIds.push(options.id);
       return this.message(data, options);
     });
     const texts = messages.map((message) => this.#place.connection.encode(message));
-    const pushes = messages.map((message, i) => this.#store(message, texts[i]!));
+    const pushes = messages.map((message, i) => this.#store(message, texts[i]!, givenIds[i]));
     const errors = new Map<number, unknown>();
     for (const [i, outcome] of (await Promise.allSettled(pushes)).entries()) {
       if (outcome.status === 'rejected') errors.set(i, outcome.reason);
@@ -101,6 +107,7 @@ export class Producer<Data, Result> {
     checkCount(arguments.length, 2);
     checkOptions(options, PUSH);
     check('the payload', data, PAYLOAD);
+    if (options.replace && options.id === undefined) throw new TypeError('replace needs the id of the job');
     const { id = randomUUID(), headers, ...terms } = options;
     const { queue, preset } = this.#place;
     const own = headersFor(headers, this.#jobName, true);
@@ -123,6 +130,7 @@ export class Producer<Data, Result> {
       preset,
       timerKey: key,
       txn: id ?? (recurs ? key : randomUUID()),
+      follow: (id !== undefined && !recurs) || undefined,
       payload: Buffer.from(connection.encode(data ?? null)).toString('base64'),
       headers: headersFor(headers, this.#jobName, !recurs),
     };
@@ -135,9 +143,10 @@ export class Producer<Data, Result> {
     return { op: 'cancel', queue: this.#place.queue, timerKey: key };
   }
 
-  async #store({ transactionId, partition }: Message, text: string): Promise<JobHandle<Result>> {
+  async #store({ transactionId, partition }: Message, text: string, givenId?: string): Promise<JobHandle<Result>> {
     const stored = await this.#place.push(text);
-    return new JobHandle(this.#place, transactionId, partition ?? stored.partition);
+    const isDuplicate = stored.status === 'duplicate' && givenId !== undefined; // a random id can only meet itself
+    return new JobHandle(this.#place, transactionId, partition ?? stored.partition, isDuplicate);
   }
 
   async #changeTimer(operation: TimerOperation): Promise<void> {

@@ -79,5 +79,5 @@ export class Pusher {
 
 function concernsItems(error: unknown): boolean {
   if (!(error instanceof Refused)) return false;
-  return error.status === 400 || error.status === 413 || ['timer_horizon_exceeded', 'queue_full'].includes(error.code);
+  return [400, 409, 413].includes(error.status) || ['timer_horizon_exceeded', 'queue_full'].includes(error.code);
 }

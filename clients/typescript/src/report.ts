@@ -71,7 +71,7 @@ export function orElse<T>(fallback: T, read: () => T): T {
 }
 
 /** Keeps whole characters, and replaces lone surrogates. */
-function cut(text: string, bytes: number): string {
+export function cut(text: string, bytes: number): string {
   const buffer = Buffer.allocUnsafe(bytes);
   return buffer.toString('utf8', 0, buffer.write(text));
 }

@@ -1,4 +1,4 @@
-import { ANY, checkOptions, LIST, NAME, oneOf, type Rules, TEXT } from './check.js';
+import { ANY, BOOLEAN, checkOptions, LIST, NAME, oneOf, type Rules, TEXT } from './check.js';
 import type { Connection, Request } from './connection.js';
 import { RolledBack } from './errors.js';
 import { checkKeyOperation } from './keys.js';
@@ -15,9 +15,9 @@ export interface Transaction {
 
 const PARTS: Rules<Transaction> = { push: LIST, kv: LIST, timers: LIST };
 const TARGET = { ...TERMS, queue: NAME, payload: ANY, preset: oneOf('jobs') };
-const MESSAGE: Rules<Message> = { ...TARGET, transactionId: NAME };
+const MESSAGE: Rules<Message> = { ...TARGET, transactionId: NAME, replace: BOOLEAN };
 const TIMER: Rules<TimerOperation> = {
-  ...TARGET, op: oneOf('schedule', 'cancel'), timerKey: NAME, txn: NAME, cron: NAME, timeZone: TEXT,
+  ...TARGET, op: oneOf('schedule', 'cancel'), timerKey: NAME, txn: NAME, follow: BOOLEAN, cron: NAME, timeZone: TEXT,
 };
 
 /** @internal A transaction that is checked and encoded, so that the application may go on changing its values. */

@@ -10,6 +10,7 @@ export interface Message {
   delayMs?: number;
   priority?: number;
   ttlSeconds?: number;
+  replace?: boolean;
   preset?: 'jobs';
 }
 
@@ -78,7 +79,9 @@ export type JobState = (typeof JOB_STATES)[number];
 /** What the broker knows of a job. Times are in ISO 8601. */
 export interface JobStatus<Result = unknown> {
   id: string;
+  queue: string;
   partition: string;
+  group: string;
   state: JobState;
   attempts?: number;
   error?: string;
@@ -91,6 +94,44 @@ export interface JobStatus<Result = unknown> {
   nextAttemptAt?: string;
   endedAt?: string;
   deadLetterId?: string;
+  /** Its last attempts, the oldest first, if the call has asked for them. */
+  history?: JobAttempt[];
+}
+
+/** One delivery of a job. */
+export interface JobAttempt {
+  /** Counts from 1, and again after the retry of a failed job. */
+  attempt: number;
+  outcome?: 'running' | 'completed' | 'failed' | 'postponed' | 'lost';
+  startedAt: string;
+  endedAt?: string;
+  worker?: string;
+  error?: string;
+  log?: { at: string; line: string }[];
+}
+
+/** The jobs with one id, one for each group, without their progress and results. */
+export interface FoundJobs {
+  jobs: JobStatus<never>[];
+  /** The search has stopped at a limit, so there may be more. */
+  partial?: boolean;
+}
+
+export interface LogStored {
+  cancelled: boolean;
+  stored: number;
+}
+
+/** The payload of the job that a queue with the option `onFailure` sends for each one that fails or expires. */
+export interface FailureNotice {
+  queue: string;
+  id: string;
+  partition: string;
+  group?: string;
+  state: 'failed' | 'expired';
+  attempts: number;
+  /** Its first KiB. */
+  error?: string;
 }
 
 export interface DeadLetterRow<Data = unknown> {
@@ -155,6 +196,7 @@ export interface TimerOperation {
   queue: string;
   timerKey: string;
   txn?: string;
+  follow?: boolean;
   payload?: string;
   delayMs?: number;
   cron?: string;
@@ -182,6 +224,8 @@ export interface QueueOptions {
   dlqAfterMaxRetries?: boolean;
   deadLetterRetentionSeconds?: number;
   onExpiry?: 'drop' | 'deadLetter';
+  /** The name of the queue that gets each FailureNotice, or '' for none. */
+  onFailure?: string;
   delayedProcessing?: number;
   windowBuffer?: number;
   dedupWindowSeconds?: number;

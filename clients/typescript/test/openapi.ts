@@ -32,6 +32,8 @@ export type Checks = [
   None<Received<wire.Renewal, Broker['ExtendAnswer']>>,
   None<Received<wire.Committed, Broker['TxnAnswer']>>,
   None<Received<Omit<wire.JobStatus, 'state'>, Broker['Job']>>, // the document does not list the states
+  None<Received<wire.JobAttempt, Broker['JobAttempt']>>,
+  None<Received<wire.LogStored, Broker['LogStored']>>,
   None<Received<wire.DeadLetterRow, Broker['DeadLetterRow']>>,
   None<Received<wire.KeyResult, Broker['KvResult']>>,
   None<Received<wire.LockResult, Broker['LockResult']>>,

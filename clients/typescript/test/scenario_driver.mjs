@@ -22,6 +22,7 @@ const noteOf = (call) => call.then(() => 'ok', String);
 const count = { op: 'incr', ns: 'steps', key: 'count', delta: 1, forever: true };
 
 const actions = {
+  log: () => 'ok',
   fail: () => Promise.reject(new Error('declined')),
   failWithCause: () => Promise.reject(new Error('declined', { cause: new Error('no funds') })),
   later: (job, { ms = 0 }) => Promise.reject(new RetryLater(ms)),
@@ -36,15 +37,18 @@ const actions = {
     kv: [count],
     timers: [queend.queue(to).timer(job.id, job.data, { delayMs: 3_600_000 })],
   })),
-  follow: (job, { to, id }) => noteOf(job.complete({ push: [queend.queue(to).message(job.data, { id })] })),
+  follow: (job, { to, id, replace }) => noteOf(job.complete({
+    push: [queend.queue(to).message(job.data, { id, replace })],
+  })),
   cancelTimer: (job, { to, id }) => noteOf(job.complete({ timers: [queend.queue(to).timerCancellation(id)] })),
   guarded: ({ guard }, { to }) => noteOf(queend.transaction({ push: [queend.queue(to).message(0)], kv: [guard] })),
 };
 
 async function handle(job) {
-  const { id, name, data } = job;
+  const { id, name, data, log } = job;
   for (let note = ''; ;) {
     const action = await ask('/job', { id, name, data: Number(data), text: String(data), note });
+    for (const line of action.lines ?? []) log(line);
     if (action.do === 'return') return action.value ?? undefined;
     if (action.do === 'returnNaN') return NaN;
     note = await actions[action.do](job, action);
@@ -65,8 +69,23 @@ const commands = {
     const handles = await Promise.all(payloads.map((data) => producerOf(queue, name).push(data, { partition, headers })));
     return { ids: handles.map(({ id }) => id) };
   },
-  timer(queue, { id, payloads, ms = 0, name, headers, priority, ttlSeconds }) {
-    return producerOf(queue, name).schedule(id, payloads[0], { delayMs: ms, headers, priority, ttlSeconds });
+  async enqueue(queue, { payloads, partition, name, jobId, ms, replace }) {
+    const options = { id: jobId, partition, delayMs: ms, replace };
+    const handles = await Promise.all(payloads.map((data) => producerOf(queue, name).push(data, options)));
+    return { duplicates: handles.map(({ duplicate }) => duplicate) };
+  },
+  async history(queue, { id }) {
+    const { history = [] } = await queue.job(id).status({ history: true });
+    const textsOf = ({ attempt, outcome, error, log = [] }) =>
+      [`${attempt} ${outcome} ${Boolean(error)}`, ...log.map(({ line }) => line)];
+    return { texts: history.flatMap(textsOf) };
+  },
+  async find(queue, { id }) {
+    const { jobs } = await queend.findJobs(id);
+    return { texts: jobs.map((job) => `${job.queue} ${job.partition} ${job.state}`) };
+  },
+  timer(queue, { id, jobId, payloads, ms = 0, name, headers, priority, ttlSeconds }) {
+    return producerOf(queue, name).schedule(id, payloads[0], { id: jobId, delayMs: ms, headers, priority, ttlSeconds });
   },
   transaction: (queue, { payloads, id, ms = 0 }) => queend.transaction({
     push: payloads.map((data) => queue.message(data)),
