@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -55,6 +58,86 @@ func TestAJobIsShownAndAwaitedWithItsTextEscaped(t *testing.T) {
 	assert.NilError(t, <-acked)
 	f(exit.OK, "job wait q ID -json", `"result":`+result)
 	f(exit.OK, "job show q ID -json", `"state":"completed"`, `"payload":{"to":"ann"}`)
+}
+
+func TestAJobIsShownWithItsHistoryAsPlainText(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	c, ack := s.runningJob("j")
+	lines := map[string]any{"leaseId": ack.LeaseID, "lines": []string{"a\x1b[2J\r\u009b", "b\nattempt 9: forged"}}
+	assert.NilError(t, c.Post(t.Context(), "/api/v1/jobs/q/j/log", lines, new(any)))
+	ack.Status, ack.Error = client.AckFailed, "Error: \x1b]0;title\a\n\tat main"
+	_, err := c.Ack(t.Context(), ack)
+	assert.NilError(t, err)
+
+	out := s.stdoutOf(exit.OK, "job", "show", "q", "j")
+	_, history, _ := strings.Cut(regexp.MustCompile(`\d{4}-\S+Z`).ReplaceAllString(out, "T"), "\n\n")
+	assert.Equal(t, history, `attempt 1: started T by w-1, failed T
+  T a\u001b[2J\r\u009b
+  T b
+    attempt 9: forged
+  error: Error: \u001b]0;title\u0007
+        at main
+`)
+	out += s.stdoutOf(exit.OK, "job", "show", "q", "j", "-json") + s.stdoutOf(exit.OK, "job", "find", "j")
+	s.contains(out, `"line":"a\u001b[2J\r\u009b"`)
+	assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(out, "\n", ""), command.UnsafeForTerminal), out)
+}
+
+func TestAJobIsFoundWithoutItsQueueOrPartition(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("push a -partition p -id j 1")
+	s.do("queue configure b -create -jobs")
+	s.do("push b -id j -delay 1h 2")
+	found := strings.Join(strings.Fields(s.stdoutOf(exit.OK, "job", "find", "j")), " ")
+	s.contains(found, "a p __QUEUE_MODE__ waiting", "b Default __QUEUE_MODE__ scheduled")
+	s.contains(s.stdoutOf(exit.OK, "job", "show", "a", "j", "-json"), `"partition":"p"`)
+	s.refused(exit.Empty, "job find ghost", `no job with the id "ghost"`)
+	s.stderrOf(exit.Usage, "job", "find", "")
+}
+
+func TestAPushReportsADuplicateAndReplacesAJob(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure q -create -jobs")
+	s.do("push q -id j -delay 1h 1")
+	assert.Equal(t, s.stdoutOf(exit.OK, "push", "q", "-id", "j", "2"), "1 duplicate\n")
+	assert.Equal(t, s.stdoutOf(exit.OK, "push", "q", "-id", "j", "-replace", "3"), "1 queued\n")
+	s.contains(s.stdoutOf(exit.OK, "job", "show", "q", "j", "-json"), `"state":"waiting"`, `"payload":3`)
+	s.refused(exit.Usage, "push q -replace 4", "-replace needs the -id")
+	s.refused(exit.Failure, "push ordered -id j -replace 4", "parallel")
+}
+
+func TestEachFiringOfATimerWithAnIDIsAJob(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure q -create -jobs")
+	for _, payload := range []string{"1", "2"} {
+		s.do("timer schedule q key -id j -delay 1ms " + payload)
+		s.contains(s.stdoutOf(exit.OK, "pop", "q", "-ack", "-wait", "10s", "-json"), `"data":`+payload)
+	}
+}
+
+func TestOnFailureIsConfiguredShownAndApplied(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	shown := func() string { return strings.Join(strings.Fields(s.stdoutOf(exit.OK, "queue", "show", "q")), " ") }
+	s.do("queue configure q -create -jobs onFailure=failures")
+	s.contains(shown(), "onFailure failures")
+	s.refused(exit.Failure, "queue configure failures -create onFailure=q", "leads back")
+
+	file := filepath.Join(t.TempDir(), "queues.yaml")
+	apply := func(options string) string {
+		assert.NilError(t, os.WriteFile(file, []byte("queues:\n  q:\n    options: "+options+"\n"), 0o600))
+		return s.stdoutOf(exit.OK, "apply", file, "-yes")
+	}
+	s.contains(apply("{onFailure: alerts}"), "onFailure")
+	s.contains(shown(), "onFailure alerts")
+	assert.Assert(t, !strings.Contains(apply("{onFailure: alerts}"), "onFailure"))
+	s.contains(apply(`{onFailure: ""}`), "onFailure")
+	assert.Assert(t, !strings.Contains(apply(`{onFailure: ""}`), "onFailure"))
+	assert.Assert(t, !strings.Contains(shown(), "alerts"))
 }
 
 func TestTheExitCodeOfAWaitTellsHowItsJobsHaveEnded(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 func JobCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "job", "follow, cancel and retry jobs",
 		"Works on jobs, which are messages that are named by their queue and transaction id.",
-		jobListCommand(c), jobShowCommand(c), jobWaitCommand(c), jobCancelCommand(c), jobRetryCommand(c))
+		jobListCommand(c), jobFindCommand(c), jobShowCommand(c), jobWaitCommand(c), jobCancelCommand(c),
+		jobRetryCommand(c))
 }
 
 const jobGroupUsage = "consumer group; needed if the queue has several"
@@ -25,7 +26,7 @@ const jobGroupUsage = "consumer group; needed if the queue has several"
 func (r *Remote) jobAction(most int, groupUsage string, run func(refs []client.JobRef) int) *cli.Command {
 	var group, partition string
 	r.StringFlag(&group, "group", groupUsage)
-	r.StringFlag(&partition, "partition", "the partition or pool that it was pushed to (default: Default)")
+	r.StringFlag(&partition, "partition", "the partition or pool that it was pushed to; needed if several have the id")
 	return r.Action(2, most, func() int {
 		if err := r.NotEmpty("group", "partition"); err != nil {
 			return r.UsageError(err)
@@ -56,10 +57,11 @@ func jobStateCell(job *client.Job) command.Styled {
 }
 
 func jobShowCommand(c *command.Console) *cli.Command {
-	r := New(c, "job show", "QUEUE ID", "show the state, progress and result of a job",
-		"Shows what the broker knows of a job, with its payload. Exits with 6 if it is unknown.")
+	r := New(c, "job show", "QUEUE ID", "show the state, result and history of a job",
+		`Shows what the broker knows of a job, with its payload, and its last attempts with
+their errors and logs. Exits with 6 if it is unknown.`)
 	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
-		refs[0].WithPayload = true
+		refs[0].WithPayload, refs[0].WithHistory = true, true
 		job, err := Request(r, r.Job, refs[0])
 		switch {
 		case err != nil:
@@ -115,6 +117,9 @@ func printJob(c *command.Console, job *client.Job) {
 	row("result", command.Compact(job.Result))
 	row("payload", command.Compact(job.Payload))
 	t.Flush()
+	for i := range job.History {
+		printAttempt(c, &job.History[i])
+	}
 }
 
 // jsonExcerpt is the cell of a JSON value that may be missing.

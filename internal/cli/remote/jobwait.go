@@ -43,7 +43,7 @@ if one is unknown.`+jobWaitColumns.Help("Columns"))
 			return r.jobLookUpFailed(err)
 		}
 		if i := slices.IndexFunc(jobs, isUnknownJob); i >= 0 {
-			r.Note("queue %q has no job %q in partition %q", refs[i].Queue, refs[i].ID, jobs[i].Partition)
+			r.Note("%v", refs[i].NotFound())
 			return exit.Empty
 		}
 		printRows(r, jobWaitColumns, jobs, func(job *client.Job) []any {

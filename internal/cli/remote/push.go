@@ -23,7 +23,7 @@ import (
 type pushOptions struct {
 	*Remote
 	partition, id string
-	text          bool
+	text, replace bool
 	headers       map[string]string
 	due           *command.DueTime
 	options       *messageFlags
@@ -41,9 +41,10 @@ func PushCommand(c *command.Console) *cli.Command {
 values from the standard input, one per line or pretty-printed, in UTF-8 or
 UTF-16. If the input is a single array of several lines, each element becomes a
 message. With -delay or -at, each message waits as a timer until it is due. Exits
-with 1 if a message was not stored.`)
+with 1 if a message has failed; a duplicate is only counted.`)
 	p.StringFlag(&p.partition, "partition", "partition to push to (default: Default)")
 	p.StringFlag(&p.id, "id", "transaction id; gets the suffixes -1, -2, ... unless exactly one PAYLOAD is given")
+	p.BoolFlag(&p.replace, "replace", "take the place of the job with this -id, or run after it if it has started")
 	p.BoolFlag(&p.text, "text", "treat payloads as text and store them as JSON strings")
 	p.StringFlag(&p.arrays, "arrays", "for arrays in the standard input: split pushes the elements, keep pushes each array whole")
 	headerFlag(p.Command, &p.headers)
@@ -109,6 +110,9 @@ func (p *pushOptions) check() error {
 	if p.arrays != "" && (p.text || len(p.Args) > 1) {
 		return errors.New("-arrays is for JSON in the standard input, not for -text or arguments")
 	}
+	if p.replace && p.id == "" {
+		return errors.New("-replace needs the -id of the job")
+	}
 	return cmp.Or(checkUTF8(p.Console, p.Args[1:]), command.OneOf("arrays", p.arrays, "split", "keep"),
 		p.due.Check(), p.options.check())
 }
@@ -160,6 +164,7 @@ func (p *pushOptions) item(payload []byte, n int) (item client.Item, err error) 
 	item = client.Item{Queue: p.Arg(0), Partition: p.partition, Headers: p.headers, TransactionID: p.id, Payload: payload}
 	item.DelayMs, item.DeliverAt = int64(math.Ceil(float64(p.due.Delay)/float64(time.Millisecond))), p.due.At
 	item.Priority, item.TTLSeconds = p.options.priority, p.options.ttl
+	item.Replace = p.replace
 	if p.id != "" && len(p.Args) != 2 {
 		item.TransactionID = fmt.Sprintf("%s-%d", p.id, n)
 	}
@@ -228,6 +233,9 @@ func (p *pushOptions) report() int {
 	}
 	if p.soleArray {
 		p.Note("the array was pushed as one message; -arrays split pushes its elements")
+	}
+	if p.statusCounts["duplicate"] > 0 && !p.JSON {
+		p.Note("a duplicate is not stored, because its id is taken; in a job queue, -replace pushes a new version")
 	}
 	if p.statusCounts["buffered"] > 0 {
 		p.Note("pushes are paused by maintenance: buffered messages reach their queue when it ends")

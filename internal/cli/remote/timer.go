@@ -219,6 +219,7 @@ KEY is replaced.`+command.ValueHelp("PAYLOAD"))
 		if op.Payload, err = readPayload(r.Arg(2)); err != nil {
 			return r.Failed(err)
 		}
+		op.Follow = op.TransactionID != "" && op.Cron == "" // or a second firing with this id would be dropped
 		op.Queue, op.Key, op.TransactionID = r.Arg(0), r.Arg(1), cmp.Or(op.TransactionID, rand.Text())
 		op.Delay, op.At, op.Priority, op.TTLSeconds = due.Delay, due.At, options.priority, options.ttl
 		results, err := r.SendTimers(op)
