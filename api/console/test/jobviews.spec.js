@@ -266,17 +266,50 @@ test('the search finds a stored job while others are in the spool', async ({ ui,
   await expect(ui.dialog.getByRole('link').first()).toContainText('waiting job in mail');
 });
 
-test('the search tries a bounded number of queues, and says so', async ({ ui, page, broker }) => {
+test('the search finds a job among many queues with one request', async ({ ui, page, broker }) => {
   for (const queue of numbered('q', 60)) await broker.configure(queue);
+  await broker.push('q0058', 'p', ['gone']);
   await broker.push('q0059', 'p', ['gone']);
   await broker.post('jobs/q0059/gone/cancel', { partition: 'p' });
   await broker.post('resources/queues/q0059/purge', {});
   let requests = 0;
-  page.on('request', (request) => (requests += Number(request.url().includes('/api/v1/'))));
+  page.on('request', (request) => (requests += Number(request.url().includes('/api/v1/jobs'))));
   await ui.open('messages?by=transactionId&text=gone');
-  await expect(ui.card('Jobs with this id')).toContainText('Not every place was searched');
-  expect(requests).toBeLessThan(50);
+  await expect(ui.rows('Jobs')).toHaveText([/q0058.*Waiting/, /q0059.*Cancelled/]);
+  expect(requests).toBe(1);
   await page.getByLabel('Queue', { exact: true }).fill('q0059');
   await ui.button('Search').click();
-  await expect(ui.row('Jobs', 'gone')).toContainText('q0059');
+  await expect(ui.rows('Jobs')).toHaveText([/q0059/]);
+});
+
+test('a push shows a duplicate and replaces, and the page of the job has its history', async ({ ui, page, broker }) => {
+  await broker.configure('mail', { delivery: 'parallel', retryLimit: 1 });
+  await broker.push('mail', 'Default', ['hello']);
+  await ui.open('queues/mail/options');
+  await expect(page.getByLabel('Report failed jobs to')).toHaveValue('');
+  await expect(ui.button('Review the changes')).toBeHidden();
+  await page.getByLabel('Report failed jobs to').fill('failures');
+  await ui.button('Review the changes').click();
+  await ui.confirm('Save');
+
+  await ui.button('Push a message').click();
+  await ui.dialog.getByLabel('Transaction id').fill('hello');
+  await ui.dialog.getByLabel('Payload').fill('"newer"');
+  await expect(ui.button('Push', ui.dialog)).toBeEnabled();
+  await ui.button('Push', ui.dialog).click();
+  await expect(ui.dialog).toContainText('This is a duplicate');
+  await ui.dialog.getByLabel('Replace the job').check();
+  await ui.confirm('Push');
+
+  for (const attempt of [1, 2]) {
+    const [leased] = await broker.pop('mail', 'mailer', { worker: 'w-1', wait: true });
+    expect(leased.data).toBe('newer');
+    await broker.post('jobs/mail/hello/log', { leaseId: leased.leaseId, lines: [`<b>line ${attempt}</b>`] });
+    await broker.ack([leased], 'failed', `bounced ${attempt}`);
+  }
+  await ui.open('queues/mail/jobs/hello');
+  await expect(json(ui, 'Attempt 1')).toHaveText(/^Attempt 1: failed .*by w-1.* <b>line 1<\/b>\sbounced 1$/);
+  await expect(json(ui, 'Attempt 2')).toContainText('<b>line 2</b> bounced 2');
+  const [notice] = await broker.pop('failures', 'alerts', { wait: true });
+  expect(notice.data).toMatchObject({ queue: 'mail', id: 'hello', state: 'failed' });
 });

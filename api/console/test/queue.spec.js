@@ -9,7 +9,7 @@ test.beforeEach(async ({ broker }) => {
 
 test('a test push is stored once, and invalid JSON is not sent', async ({ ui, broker }) => {
   await ui.open('queues/orders');
-  for (const outcome of ['Pushed to “orders” at offset 1.', 'nothing was pushed']) {
+  for (const isDuplicate of [false, true]) {
     await ui.button('Push a message').click();
     await ui.dialog.getByRole('textbox', { name: /^Partition/ }).fill('customer-8');
     await ui.dialog.getByLabel('Transaction id').fill('b2');
@@ -17,9 +17,11 @@ test('a test push is stored once, and invalid JSON is not sent', async ({ ui, br
     await expect(ui.dialog).toContainText('not valid JSON');
     await expect(ui.button('Push', ui.dialog)).toBeDisabled();
     await ui.dialog.getByLabel('Payload').fill('{"total": 7}');
-    await ui.confirm('Push');
-    await expect(ui.toast).toContainText(outcome);
+    await ui.button('Push', ui.dialog).click();
+    if (isDuplicate) await expect(ui.dialog).toContainText('nothing was pushed');
+    else await expect(ui.toast).toContainText('Pushed to “orders” at offset 1.');
   }
+  await ui.page.keyboard.press('Escape');
   await expect(ui.value('Backlog')).toHaveText('4');
   expect((await broker.get('messages', { queue: 'orders', partition: 'customer-8' })).messages.map((m) => m.payload)).toEqual([{ total: 7 }, { id: 'b1' }]);
 });

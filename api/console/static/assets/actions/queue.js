@@ -44,17 +44,19 @@ export const pushMessage = (into = '') => openAction({
     field('Queue', input('queue', { value: into, required: true })),
     field('Partition', input('partition', { placeholder: 'Default' }), 'The messages of one partition are delivered in order.'),
     field('Transaction id', input('transactionId', { placeholder: 'Generated' }), 'A second push with the same id is a duplicate, and is not stored.'),
+    checkbox('replace', 'Replace the job with this id, or run after it if it has started'),
     field('Priority', input('priority', { type: 'number', min: 0, max: 9, placeholder: '0' }),
       '9 is the most urgent. It is ignored unless the queue has the option “Priorities”.'),
     field('Lifetime in seconds', input('ttlSeconds', { type: 'number', min: 1, placeholder: 'Unlimited' })),
     field('Payload', editor('payload', '{\n  "hello": "world"\n}')),
   ],
   confirm: 'Push',
-  plan({ queue, partition, transactionId, priority, ttlSeconds, payload }) {
+  plan({ queue, partition, transactionId, replace, priority, ttlSeconds, payload }) {
     const item = withPayload({
       queue,
       partition: partition || undefined,
       transactionId: transactionId || undefined,
+      replace: replace ? true : undefined,
       priority: priority ? Number(priority) : undefined,
       ttlSeconds: ttlSeconds ? Number(ttlSeconds) : undefined,
     }, compactJSON(payload));
@@ -65,9 +67,10 @@ export const pushMessage = (into = '') => openAction({
       async run() {
         const [result] = await send(request);
         if (result.status === 'failed') throw new Error(result.error);
+        // As an error, this keeps the form open, in which the user may choose another id or replace the job.
+        if (result.status === 'duplicate') throw new Error('This is a duplicate, so nothing was pushed');
         return {
           queued: `Pushed to “${queue}” at offset ${result.offset}.`,
-          duplicate: 'The partition has this transaction id already, so nothing was pushed.',
           buffered: 'The message waits in the spool until push maintenance ends.',
           scheduled: 'The message waits as a timer.',
         }[result.status];

@@ -84,7 +84,7 @@ export function openPalette() {
     const entries = await entriesFor(text);
     if (signal.aborted) return;
     show(list, entries.map(entryLink));
-    // A look-up takes many requests, so it is made only for a text that names nothing else.
+    // A look-up searches all queues, so it is made only for a text that names nothing else.
     const mayBeID = may('read') && text.trim() !== '' && !entries.some(([, kind]) => ['queue', 'page'].includes(kind));
     const jobs = mayBeID ? await jobEntries(text.trim(), signal) : [];
     if (!signal.aborted) list.prepend(...jobs.map(entryLink));

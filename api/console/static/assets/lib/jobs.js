@@ -28,7 +28,7 @@ export const payloadKeyOf = (job) => JSON.stringify([keyOf(job), job.message, jo
 
 /**
  * Returns jobs in the order of their ids. An unknown one has no state.
- * @param {{queue: string, group?: string, payload?: true}} params
+ * @param {{queue: string, group?: string, payload?: true, history?: true}} params
  * @param {{id: string, partition?: string}[]} jobs
  * @param {AbortSignal} [signal]
  */
@@ -38,7 +38,7 @@ export async function lookUp(params, jobs, signal) {
 }
 
 /** @param {QueueBacklog} [queue] */
-export const groupNames = (queue) => queue?.groups.map((g) => g.consumerGroup).sort() ?? [];
+const groupNames = (queue) => queue?.groups.map((g) => g.consumerGroup).sort() ?? [];
 
 /**
  * Returns the groups of a queue, and the one whose jobs a page shows.

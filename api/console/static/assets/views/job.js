@@ -1,4 +1,4 @@
-// One job as one group has it, with its progress, payload and result.
+// One job as one group has it, with its progress, history, payload and result.
 
 import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
 import { groupChooser, JOB_STATES, jobBadge, progressView } from '../components/job.js';
@@ -23,9 +23,9 @@ export function jobView(page, queue, id) {
   let full;
   const source = new Source(page, async (signal) => {
     const { groups, group } = await groupsOf(page, queue, signal);
-    let job = full && (await lookUp({ queue, group }, wanted, signal))[0];
+    let job = full && (await lookUp({ queue, group, history: true }, wanted, signal))[0];
     if (!job || !full || payloadKeyOf(job) !== payloadKeyOf(full) || !full.state) {
-      job = full = (await lookUp({ queue, group, payload: true }, wanted, signal))[0];
+      job = full = (await lookUp({ queue, group, history: true, payload: true }, wanted, signal))[0];
     }
     return { groups, group, job: { ...job, payload: full.payload } };
   }, 2);
@@ -42,7 +42,7 @@ export function jobView(page, queue, id) {
       ]),
     }),
     source.view(({ groups, job }) => (job.state ? body(job, groups) : empty('There is no such job',
-      `The partition “${job.partition}” has never had this id, or the job and its outcome have been removed.`))),
+      `The ${wanted[0]?.partition ? 'partition' : 'queue'} has never had this id, or the job has been removed.`))),
   ];
 }
 
@@ -55,8 +55,8 @@ const body = (job, groups) => [
     'The job is cancelled unless its worker completes it. The worker learns that from its next report or renewal.')),
   h('div', { class: 'columns top' },
     // Each card has a place of its own, so that one that appears does not make the others lose their scroll position.
-    h('div', { class: 'stack' }, [progressCard(job), errorCard(job), resultCard(job), payloadCard(job)]
-      .map((part) => h('div', { class: 'live' }, part))),
+    h('div', { class: 'stack' }, [progressCard, errorCard, resultCard, historyCard, payloadCard]
+      .map((cardOf) => h('div', { class: 'live' }, cardOf(job)))),
     card('Job', null, details(job, groups))),
 ];
 
@@ -75,6 +75,22 @@ const errorCard = ({ error, lastError }) => error && card('Last error', null,
 /** @param {Job} job */
 const resultCard = ({ result, group, endedAt }) => result !== undefined
   && card('Result', null, payloadView(result, `${group} ${endedAt}`, 'Result'));
+
+/** @param {Job} job */
+const historyCard = ({ history = [] }) => history.length > 0 && card('History', null,
+  h('div', { class: 'card-body stack' }, history.map(attemptView)));
+
+/** @param {NonNullable<Job['history']>[number]} attempt */
+function attemptView({ attempt, outcome, startedAt, endedAt, worker, error, log = [] }) {
+  const span = endedAt && `for ${duration((Date.parse(endedAt) - Date.parse(startedAt)) / 1000)}`;
+  const lines = log.map(({ at, line }) => [note(dateTime(at)), ` ${line}\n`]);
+  return h('div', { class: 'attempt', role: 'group', 'aria-label': `Attempt ${attempt}` },
+    h('div', {},
+      h('b', {}, `Attempt ${attempt}`, outcome && `: ${outcome}`), ' ',
+      note([dateTime(startedAt), span, worker && `by ${worker}`].filter(Boolean).join(', '))),
+    lines.length > 0 && h('pre', {}, lines),
+    error && errorText(error));
+}
 
 /** @param {Job} job */
 const payloadCard = (job) => card('Payload', null,

@@ -87,7 +87,7 @@ export function messagesView(page) {
  * @param {import('../lib/findjob.js').Found} found
  */
 const jobsCard = ({ jobs, partial }) => (jobs.length > 0 || partial) && card('Jobs with this id',
-  partial && note('Not every place was searched. Name the queue, the partition and the group to be sure.'),
+  partial && note('The search has stopped at a limit, so there may be more.'),
   jobs.length === 0 ? empty('No job found so far') : table('Jobs', jobs, [
     { title: 'Id', style: 'name', cell: jobLink },
     { title: 'Queue', style: 'name', cell: ({ queue }) => link(jobsHref(queue), queue) },

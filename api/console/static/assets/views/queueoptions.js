@@ -71,7 +71,7 @@ async function loadSections(signal) {
  */
 function optionsForm(queue, sections, stored, draft) {
   /** @param {Option} option */
-  const current = ({ name, words, toggle }) => stored[name] ?? words?.[0] ?? (toggle ? false : 0);
+  const current = ({ name, words, toggle, unit }) => stored[name] ?? words?.[0] ?? (toggle ? false : unit ? 0 : '');
 
   /** @returns {Change[]} */
   const changes = () => sections.flatMap(({ options }) => options)
