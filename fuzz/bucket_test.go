@@ -135,7 +135,10 @@ func (h *harness) verifyBackup() error {
 // restore replaces the broker with one from its backup, which must have the whole log. That gets a bucket of its own.
 func (h *harness) restore() error {
 	h.used++
-	if err := cmp.Or(h.restoreInto(h.dir()), h.b.Close(h.ctx)); err != nil {
+	if err := h.restoreInto(h.dir()); err != nil {
+		return err
+	}
+	if err := h.close(); err != nil {
 		return err
 	}
 	h.bucket = faultystore.New()

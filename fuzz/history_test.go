@@ -73,7 +73,9 @@ func verifyHistory(got []job.Attempt, all []*attempt, shown *life) error {
 	}
 	for i, a := range slices.Backward(all) {
 		f, last := a.of.facts(), len(got)-1
-		isOptional := a.isVoid || a.startedAt <= f.horizon || a.of != shown && (a.of.reopened || shown.reopened)
+		// Only a seek or a new group can make a job run at a message besides the one that is shown.
+		isElsewhere := a.of != shown && (a.of.reopened || shown.reopened || a.outcome == "" || a.outcome == "completed")
+		isOptional := a.isVoid || a.startedAt <= f.horizon || isElsewhere
 		switch isShown := last >= 0 && near(got[last].StartedAt, a.startedAt) && got[last].StartedAt >= a.startedAt; {
 		case isShown:
 			if err := a.verify(&got[last], &f, isOptional); err != nil {
@@ -99,7 +101,7 @@ func (a *attempt) verify(got *job.Attempt, f *facts, isOptional bool) error {
 	default:
 		want = "running"
 	}
-	isOnlyLog := isOptional && got.Outcome == "" && len(got.Log) > 0
+	isOnlyLog := isOptional && got.Outcome == "" && a.logBytes > 0
 	hasText := got.Error == a.text || got.Error == "" && a.startedAt <= a.of.erasedAt
 	if got.Number != a.number || !isOnlyLog && (got.Outcome != want || !hasText) || a.isErased && got.Error != "" {
 		return fmt.Errorf("J10: the attempt %+v must be %s: %+v", *got, want, *a)

@@ -210,11 +210,14 @@ func (r *jobRun) transaction() {
 	if !valid {
 		return
 	}
-	r.accept(next, false, got.Results[0].MessageID, got.Results[0].Partition)
+	wasRunning := slices.ContainsFunc(r.unfinished(next.name()), r.running)
 	for i, a := range acks {
 		r.applyAck(&a, got.Results[1+i].DLQ)
 	}
 	r.endBatches(ended, acks)
+	isEnded := len(r.groups) == 1 && len(r.unfinished(next.name())) == 0
+	next.follows = wasRunning && !isEnded
+	r.accept(next, false, got.Results[0].MessageID, got.Results[0].Partition)
 }
 
 // someLease returns a delivery by an ordinary pop, and the jobs that its lease still holds.

@@ -151,6 +151,9 @@ func (r *jobRun) addGroup() {
 
 // restore goes on with a broker that is restored from the backup, which must change no job (OS14).
 func (r *jobRun) restore() {
+	if len(r.h.erasures) > 0 { // each round would log more after its shipment
+		return
+	}
 	r.hangUp()
 	r.advance(second) // until a shipment is due
 	r.maintain()

@@ -23,7 +23,7 @@ type modelTimer struct {
 	due      int64
 	waitsBy  int64 // it has met an unfinished job, and looks again by then
 	isPushed bool  // by a delayed push, or one that replaces a running job
-	follows  bool
+	follows  bool  // the job with its id was running when its transaction began
 }
 
 // maxFollowDelay is how long a timer may take to notice that the job before it is finished.
@@ -105,21 +105,22 @@ func (r *jobRun) accept(j *modelJob, isDuplicate bool, id queend.ID, partition s
 	if !j.replaces && (must || may && isDuplicate) {
 		return produce.PushDuplicate
 	}
-	waits := j.replaces && r.replace(j.name())
+	waits := j.replaces && r.replace(j)
 	if j.due == 0 && !waits {
 		r.store(j, partition)
 		return produce.PushQueued
 	}
-	j.timerKey, j.due, j.isPushed, j.follows = id.String(), max(j.due, r.now), true, j.replaces
+	j.timerKey, j.due, j.isPushed = id.String(), max(j.due, r.now), true
 	r.scheduled = append(r.scheduled, j)
 	return produce.PushScheduled
 }
 
 // replace ends the earlier versions of a job, and reports whether one is running.
-func (r *jobRun) replace(n jobName) (isRunning bool) {
+func (r *jobRun) replace(by *modelJob) (isRunning bool) {
+	n := by.name()
 	r.scheduled = slices.DeleteFunc(r.scheduled, func(j *modelJob) bool { return j.name() == n })
 	earlier := r.unfinished(n)
-	if slices.ContainsFunc(earlier, r.running) {
+	if by.follows || slices.ContainsFunc(earlier, r.running) {
 		return true
 	}
 	for _, t := range earlier {
@@ -158,7 +159,7 @@ func (r *jobRun) setTimer() {
 	j := r.newJob()
 	r.reuse(j, r.scheduled)
 	j.replaces = false
-	j.modelTimer = modelTimer{timerKey: pick(r.Rand, "k1", "k2", "k3"), due: r.now + r.number(1, 3, 20)*second, follows: true}
+	j.modelTimer = modelTimer{timerKey: pick(r.Rand, "k1", "k2", "k3"), due: r.now + r.number(1, 3, 20)*second}
 	r.log("timer %s", j.timerKey)
 	item := r.itemOf(j)
 	r.applyTimer(timer.Op{

@@ -239,7 +239,7 @@ func (r *jobRun) cancelMessage(t *task, group string) {
 // isEarlier reports whether a message is another one of the job of a task, and retained.
 func (r *jobRun) isEarlier(t *task, j *modelJob) bool {
 	other := t.group.taskOf(j)
-	return other != nil && other != t && !j.removed && cmp.Or(other.life.first, other.life) == cmp.Or(t.life.first, t.life)
+	return other != nil && !j.removed && t.life.sharesCancel(other.life)
 }
 
 // cancelTimers cancels those with an id. The one that a look-up has shown ends as cancelled.

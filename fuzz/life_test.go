@@ -66,6 +66,7 @@ type life struct {
 
 	first, replay *life // before its first replay, and after its last
 	replayedAt    int64
+	isOrphan      bool // the links to it belong to a group that was deleted
 	mayBeUnlinked bool // the retention of that replay has been over
 }
 
@@ -82,6 +83,8 @@ type facts struct {
 	filedAs     job.State   // if it has a dead letter
 	removed     bool
 	hasExpired  bool
+
+	isCancelledForAll bool // when it was removed from a queue without an active group
 }
 
 func stateOfLetter(text string) job.State {
@@ -131,7 +134,7 @@ func (l *life) reopen() { l.delivered, l.reopened = false, true }
 // forget follows the deletion of the group.
 func (l *life) forget() {
 	l.reopen()
-	l.end, l.replay, l.attempts = ending{}, nil, nil
+	l.end, l.replay, l.attempts, l.isOrphan = ending{}, nil, nil, true
 }
 
 // link follows the replay of a dead letter into its own queue.
@@ -140,6 +143,12 @@ func (l *life) link(to *life, now int64) {
 	to.first.replay, to.first.replayedAt, to.first.mayBeUnlinked = to, now, l != to.first && to.first.mayBeUnlinked
 	l.replay, l.replayedAt = to, now
 	l.end.isReplayed, to.first.end.isReplayed = true, true
+}
+
+// sharesCancel reports whether a cancel of the job at one message also holds for another (J6).
+func (l *life) sharesCancel(other *life) bool {
+	first := cmp.Or(l.first, l)
+	return other != l && (other == first || other.first == first && !other.isOrphan)
 }
 
 // answer is a state that a look-up may give, with the message that it is about, if any.
@@ -193,6 +202,8 @@ func (l *life) states(f *facts) []job.State {
 		return f.stages
 	case l.end.state == "" && f.filedAs != "": // by a group with the same name
 		return []job.State{f.filedAs}
+	case l.end.state == "" && f.isCancelledForAll:
+		return []job.State{cancelled, unknown}
 	case l.end.state == "" && f.removed: // it has never been a job of the group
 		return []job.State{skipped, unknown}
 	}

@@ -29,7 +29,7 @@ func (l groupPartition) facts(msg *mMsg) facts {
 	f := facts{
 		archive: *q.archive, partition: l.p.name, offset: offset(off), pushed: msg.time, registered: l.g.registered,
 		cancelledAt: l.cancelledAt(off), hasExpired: msg.expiry() <= now,
-		removed: off < l.p.start || q.parts[l.p.name] != l.p,
+		removed: off < l.p.start || q.parts[l.p.name] != l.p, isCancelledForAll: msg.isCancelledForAll,
 	}
 	for _, x := range q.m.deadLetters {
 		if x.msg == msg && x.group == l.g.name {
@@ -128,6 +128,9 @@ func (l groupPartition) move(target int) {
 func (p *mPart) skipRemoved(start int, cause outcome.Cause) {
 	for _, g := range p.q.m.poppedGroups(p.q) {
 		groupPartition{g, p}.skipBefore(start, string(cause))
+	}
+	for _, msg := range p.msgs[p.start:start] {
+		msg.isCancelledForAll = len(p.q.m.poppedGroups(p.q)) == 0 && msg.cancels[""] != 0
 	}
 }
 

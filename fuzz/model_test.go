@@ -97,10 +97,11 @@ type mMsg struct {
 	options   produce.MessageOptions
 	only      string // the group that it is reserved for (A13), or ""
 
-	first      *mMsg            // before its first replay
-	replayedAt int64            // when a replay has last given it its id back
-	lives      map[string]*life // by group
-	cancels    map[string]int64 // their times, by group; "" stands for all
+	first             *mMsg            // before its first replay
+	isCancelledForAll bool             // see facts
+	replayedAt        int64            // when a replay has last given it its id back
+	lives             map[string]*life // by group
+	cancels           map[string]int64 // their times, by group; "" stands for all
 }
 
 type mGroup struct {

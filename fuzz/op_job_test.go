@@ -194,10 +194,9 @@ func (m *model) cancel(q *mQueue, name jobName, group string, before []followed)
 
 // cancelEarlier cancels the messages that a job has had before its last replay.
 func (f *followed) cancelEarlier(group string, now int64) {
-	first := f.life(f.msg.off).first
 	for _, p := range f.g.q.order {
 		for _, msg := range p.msgs[p.start:] {
-			if l := msg.lives[f.g.name]; l != nil && msg != f.msg && cmp.Or(l.first, l) == first {
+			if l := msg.lives[f.g.name]; l != nil && f.life(f.msg.off).sharesCancel(l) {
 				msg.cancels[group] = cmp.Or(msg.cancels[group], now)
 			}
 		}

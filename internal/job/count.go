@@ -67,6 +67,9 @@ func (r *reader) countPending(g *state.Group, counts map[State]int64) error {
 		left := maxCountedCancels
 		for annotation := range r.State.Cancels(p, g, pos.Next, p.End) {
 			stage := stageOf(new(pos.Standing(p, annotation.At.Offset)), now)
+			if stage == Waiting && counts[Waiting] == 0 { // tried also counts the open jobs that have been removed
+				stage = Retrying
+			}
 			if stage != Running && counts[stage] > 0 && pos.IsPending(g, p, annotation.At.Offset) {
 				counts[stage]--
 				counts[Cancelled]++

@@ -199,7 +199,11 @@ func (r *reader) trimSome(id queend.PartitionID) (more bool) {
 	}
 	if r.Ready {
 		rec := r.svc.engine.Begin()
-		outcome.For(r.svc.engine, rec, owner).Add(needed...)
+		if len(needed) > 0 {
+			w := outcome.For(r.svc.engine, rec, owner)
+			w.Add(needed...)
+			w.KeepHomes(needed)
+		}
 		rec.Add(&state.LogStart{Partition: id, Start: end})
 		r.svc.engine.Commit(rec)
 	}

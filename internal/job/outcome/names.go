@@ -51,6 +51,23 @@ func (w Writer) pushNames(names []Entry) {
 	}
 	w.group = AllGroups(w.group.Queue)
 	w.push(nameContent, names, func(x *Entry) []byte { return idKey(x.Home, x.ID) })
+	w.pushHomes(names)
+}
+
+// KeepHomes lets a search find the jobs of some links for as long as those are kept.
+func (w Writer) KeepHomes(links []Entry) {
+	var names []Entry
+	for i := range links {
+		if x := &links[i]; x.Is(&x.First) {
+			names = append(names, Entry{Kind: Named, Job: x.Job})
+		}
+	}
+	w.pushHomes(names)
+}
+
+// pushHomes adds names under the key that a search without a home finds.
+func (w Writer) pushHomes(names []Entry) {
+	w.group = AllGroups(w.group.Queue)
 	names = slices.DeleteFunc(names, func(x Entry) bool { return x.Home == state.DefaultPartition })
 	if len(names) > 0 && w.version() == format7Entry {
 		w.push(nameContent, names, func(x *Entry) []byte { return idKey(anyHome, x.ID) })
