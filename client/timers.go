@@ -116,6 +116,7 @@ type Timer struct {
 	Headers       map[string]string `json:"headers,omitempty"`
 	Cron          string            `json:"cron,omitempty"`
 	TimeZone      string            `json:"timeZone,omitempty"`
+	Follow        bool              `json:"follow,omitempty"`
 	Attempts      int64             `json:"attempts"` // failed attempts to fire
 	LastError     string            `json:"lastError,omitempty"`
 	CreatedAt     string            `json:"createdAt"`

@@ -8,6 +8,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -110,10 +111,17 @@ func TestAnImportHasWhatWasExported(t *testing.T) {
 	to.contains(to.stdoutOf(exit.OK, "pop", "-partition", "p", "work"), "t-1 ")
 }
 
-// stripTimes removes the times of pushes and failures, which an import does not keep.
+// stripTimes removes the times of pushes and failures, which an import does not keep, and the marks of the last line.
+// It moves the lines about jobs to the end and sorts them, because their order follows that of their first use.
 func stripTimes(text string) string {
-	return regexp.MustCompile(`"(time|enqueuedAt)":"[^"]*"`).ReplaceAllString(text, `"$1":""`)
+	text = regexp.MustCompile(`,"last":true,"lines":\d+`).ReplaceAllString(text, "")
+	jobs := jobLines.FindAllString(text, -1)
+	slices.Sort(jobs)
+	text = regexp.MustCompile(`"(time|enqueuedAt)":"[^"]*"`).ReplaceAllString(jobLines.ReplaceAllString(text, ""), `"$1":""`)
+	return text + strings.Join(jobs, "")
 }
+
+var jobLines = regexp.MustCompile(`(?m)^\{"kind":"job",.*\n`)
 
 func firstDifference(want, got string) string {
 	a, b := strings.Split(want, "\n"), strings.Split(got, "\n")
@@ -163,7 +171,7 @@ func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	}
 	to.stdoutWithInput(exit.OK, text, "import")
 	ids := regexp.MustCompile(`,"originalId":"[^"]*"`) // such a server does not tell them
-	want = ids.ReplaceAllString(want, "")
+	want = jobLines.ReplaceAllString(ids.ReplaceAllString(want, ""), "") // nor how jobs have ended
 	if got := ids.ReplaceAllString(stripTimes(to.stdoutOf(exit.OK, "export")), ""); got != want {
 		t.Errorf("%s", firstDifference(want, got))
 	}

@@ -74,7 +74,7 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 	for range 2 {
 		to.importLines(lines)
 		assert.Equal(t, to.jobsFor("g", "purged plain result replayed"),
-			`purged=completed:"kept" plain=done result=completed:12345678901234567890 replayed=completed:2`)
+			`purged=completed:"kept" plain=completed result=completed:12345678901234567890 replayed=completed:2`)
 		assert.Equal(t, to.jobsFor("g", "stopped open never notForG"),
 			"stopped=cancelled open=waiting never=cancelled notForG=cancelled")
 		assert.Equal(t, to.jobsFor("later", "stopped never notForG"),
@@ -82,5 +82,5 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 	}
 	counts, err := to.broker.Jobs.Count(t.Context(), job.Scope{Tenant: state.DefaultTenant, Queue: "q"})
 	assert.NilError(t, err)
-	assert.Equal(t, counts.Jobs["completed"], int64(3))
+	assert.Equal(t, counts.Jobs["completed"], int64(4))
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 
 	"queend"
@@ -14,12 +16,13 @@ import (
 	"queend/internal/state"
 )
 
-// Record is an outcome in an export. Its time is a wall time, and its texts are not encrypted.
+// Record is an outcome in an export. Its times are wall times or 0, and its texts are not encrypted.
 type Record struct {
 	Kind  string // a value of recordKinds, or timerCancelled
 	Group string // "": all groups
 	Place
-	Time               int64
+	Ranges             []state.OffsetRange // of Partition, in order, if it is about many messages and has no id
+	Time, Started      int64
 	Attempts, Failures int64
 	Worker, Error      string
 	Value              []byte
@@ -37,10 +40,21 @@ type Place struct {
 var recordKinds = map[outcome.Kind]string{
 	outcome.Completed: "completed", outcome.Filed: "deadLettered", outcome.Dropped: "dropped",
 	outcome.Expired: "expired", outcome.Cancelled: "cancelled", outcome.Replayed: "replayed",
-	outcome.Progress: "progress",
+	outcome.Progress: "progress", outcome.Skipped: "skipped", outcome.Reopened: "reopened",
+	outcome.Renamed: "named", outcome.Held: "held",
+	outcome.Failed: "failed", outcome.Postponed: "postponed", outcome.Lost: "lost", outcome.Logged: "log",
 }
 
 const timerCancelled = "timerCancelled"
+
+// MaxRanges bounds the ranges of one Record.
+const MaxRanges = 256
+
+// exportSteps are the parts of an export. Each returns some records from a place on, and the place after them. The
+// names come last, so that they count before those that the import of the others adds.
+var exportSteps = [...]func(*reader, place) ([]Record, place){
+	(*reader).exportEntries, (*reader).exportImplied, (*reader).exportProgress, (*reader).exportNames,
+}
 
 // Export returns a page of the outcomes that a queue's jobs have now, and where the next begins, or "" at the end.
 func (svc *Service) Export(ctx context.Context, scope Scope, after string) (records []Record, next string, err error) {
@@ -50,13 +64,16 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 		records, next, err = r.exportTimerCancels(after)
 		return records, next, cmp.Or(err, svc.confirm(ctx))
 	}
-	at, err := parsePlace(after, 1)
+	at, err := parsePlace(after, len(exportSteps))
 	size := 0
-	for step := 0; step < MaxIDs/examinedPerHold && size < maxValueBytes && at.source == 0 && err == nil; step++ {
+	for step := 0; step < MaxIDs/examinedPerHold && at.source < len(exportSteps) && err == nil; step++ {
 		var some []Record
 		began := at
 		err = r.plan(func() error {
-			some, at = r.exportSome(began)
+			some, at = nil, place{source: len(exportSteps)}
+			if r.queue != nil {
+				some, at = exportSteps[began.source](r, began)
+			}
 			return nil
 		})
 		for i := range some {
@@ -65,9 +82,12 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 		}
 		records = append(records, some...)
 		r.release()
+		if size >= maxValueBytes || len(records) >= MaxIDs {
+			break
+		}
 	}
 	next = timerPlace
-	if at.source == 0 {
+	if at.source < len(exportSteps) {
 		next = at.String()
 	}
 	return records, next, cmp.Or(err, membudget.From(ctx).Take(2*int64(size)), svc.confirm(ctx))
@@ -76,80 +96,208 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 // reveal makes a record fit for a client, and returns its size. The caller does not hold the lock.
 func (r *reader) reveal(x *Record) int {
 	plain, _ := r.svc.engine.Keys.Decrypt(x.Value)
-	x.Value, x.ID = bytes.Clone(plain), bytes.Clone(x.ID)
-	x.Error, x.Time = r.svc.engine.Keys.DecryptText(x.Error), r.State.Clock.Wall(x.Time)
-	return len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + len(x.Error)
+	x.Value, x.ID, x.Error = bytes.Clone(plain), bytes.Clone(x.ID), r.svc.engine.Keys.DecryptText(x.Error)
+	for _, at := range [...]*int64{&x.Time, &x.Started} {
+		if *at > outcome.Implied {
+			*at = r.State.Clock.Wall(*at)
+		} else {
+			*at = 0
+		}
+	}
+	return x.size()
 }
 
-// exportSome returns the next records of one outcome partition, and the place after them, which has source 1 at the
-// end.
-func (r *reader) exportSome(at place) (records []Record, next place) {
-	if r.queue == nil || r.State.OutcomeQueueOf(r.queue) == nil {
-		return nil, place{source: 1}
+func (x *Record) size() int {
+	return len(x.Value) + len(x.ID) + len(x.First.ID) + len(x.To.ID) + len(x.Error) + 16*len(x.Ranges)
+}
+
+// exportEntries returns the next records of one outcome partition.
+func (r *reader) exportEntries(at place) (records []Record, next place) {
+	var ids []queend.PartitionID
+	if hidden := r.State.OutcomeQueueOf(r.queue); hidden != nil {
+		ids = new(hidden.WalkFrom(at.partition)).Next(1)
 	}
-	ids := new(r.State.OutcomeQueueOf(r.queue).WalkFrom(at.partition)).Next(1)
 	if len(ids) == 0 {
-		return nil, place{source: 1}
+		return nil, place{source: at.source + 1}
 	}
 	outcomePartition := r.State.Partitions.Peek(ids[0])
 	_, name := state.SplitOutcomePartitionName(outcomePartition.Name)
-	owner := r.queue.Groups[name]
-	if name == "" {
-		owner = outcome.AllGroups(r.queue)
-	}
+	owner := r.ownerOf(name)
 	from := outcomePartition.Start
 	if outcomePartition.ID == at.partition {
 		from = max(from, at.offset)
 	}
-	if owner == nil || from >= outcomePartition.End || !outcome.HoldsJobs(outcomePartition) {
+	if owner == nil || from >= outcomePartition.End || outcomePartition == outcome.NamePartition(r.State, r.queue) {
 		return nil, place{partition: outcomePartition.ID + 1}
 	}
-	end := min(from+examinedPerHold, outcomePartition.End)
-	for off := from; off < end; off++ {
-		if entry := r.At(outcomePartition, off); recordKinds[entry.Kind] != "" && entry.Group == owner.ID &&
-			r.isCurrent(owner, &entry) {
-			records = append(records, r.recordOf(owner, &entry))
+	off, size := from, 0
+	for ; off < min(from+examinedPerHold, outcomePartition.End) && size < maxValueBytes; off++ {
+		if entry := r.At(outcomePartition, off); recordKinds[entry.Kind] != "" && entry.Group == owner.ID {
+			for _, x := range r.recordsOf(owner, &entry) {
+				records, size = append(records, x), size+x.size()
+			}
 		}
 	}
-	return records, place{partition: outcomePartition.ID, offset: end}
+	return records, place{partition: outcomePartition.ID, offset: off}
 }
 
-// isCurrent reports whether a look-up could show an entry, and could not take the same from a dead letter.
-func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
-	s := r.subjectOf(x.Job)
-	if r.Find(owner, x.Kind, x.Job, 0).Stored != x.Stored {
-		return false
+// ownerOf returns the group with a name, or nil. "" stands for all groups.
+func (r *reader) ownerOf(name string) *state.Group {
+	if name == "" {
+		return outcome.AllGroups(r.queue)
 	}
-	if !retains(r.State.Partitions.Peek(x.At.Partition), x.At.Offset) { // it must not pass to a later job with its id
-		_, later, found := r.findMessage(owner, r.homes(x.Home, x.ID), x.Job, false)
-		if found && later.At != x.At && later.pushed > s.pushed {
-			return x.At == outcome.Nowhere && later.pushed < x.StoredAt
-		}
-	}
-	if x.Kind == outcome.Progress || x.LeadsBack() {
-		return true
-	}
-	v := r.statusOf(owner, s)
-	hasLetter := x.Kind == outcome.Filed && !v.DeadLetter.IsZero()
-	return v.ending.Kind == x.Kind && v.ending.Time == x.Time && !hasLetter
+	return r.queue.Groups[name]
 }
 
-func (r *reader) recordOf(owner *state.Group, x *outcome.Entry) Record {
-	record := Record{
-		Kind: recordKinds[x.Kind], Group: owner.Name, Place: r.placeOf(x.Job), Time: x.Time,
-		Attempts: x.Attempts, Failures: x.Failures, Worker: x.Worker, Error: x.Error, Value: x.Value,
+// recordsOf returns what an export has for an entry.
+func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
+	p := r.State.Partitions.Peek(x.At.Partition)
+	switch {
+	case x.End != 0 && p != nil && !x.RepeatsRange():
+		return withRanges(recordOf(owner, x), p, x.Ranges())
+	case x.End != 0:
+		return nil
+	case x.Kind.IsHistory():
+		return r.recordsOfAttempt(owner, x)
+	case !r.isCurrent(owner, x):
+		return nil
 	}
+	record := recordOf(owner, x)
+	record.Place = r.placeOf(x.Job)
 	if x.Kind == outcome.Replayed {
 		record.First, record.To = r.placeOf(x.First), r.placeOf(x.To)
 	}
-	return record
+	records := []Record{record}
+	isLastOfMessage := x.Kind.IsEnding() && !x.LeadsBack()
+	if record.Offset == queend.NoOffset && isLastOfMessage { // only this entry still has the id for its history
+		history := r.historyOf(owner, x.Job)
+		for i := range history {
+			attempt := recordOf(owner, &history[i])
+			attempt.Place = record.Place
+			records = append(records, attempt)
+		}
+	}
+	return records
+}
+
+// recordsOfAttempt returns the record for an entry of a history, if its message is retained.
+func (r *reader) recordsOfAttempt(owner *state.Group, x *outcome.Entry) []Record {
+	p, job := r.State.Partitions.Peek(x.At.Partition), x.Job
+	mayHaveCopy := hasTimeOf(p, x.At.Offset) && outcome.HasRestored(r.State, r.queue)
+	if mayHaveCopy || retains(p, x.At.Offset) {
+		job = r.subjectAt(p, x.At.Offset).Job
+	}
+	record := recordOf(owner, x)
+	record.Place = r.placeOf(job)
+	if record.Offset == queend.NoOffset {
+		return nil
+	}
+	return []Record{record}
+}
+
+// withRanges returns the records that say x of the retained messages in some ranges.
+func withRanges(x Record, p *state.Partition, ranges iter.Seq[state.OffsetRange]) (records []Record) {
+	var retained []state.OffsetRange
+	for one := range ranges {
+		one.From, one.End = max(one.From, p.Start), min(one.End, p.End)
+		if one.From < one.End {
+			retained = append(retained, one)
+		}
+	}
+	x.Partition, x.Offset = p.Name, queend.NoOffset
+	for x.Ranges = range slices.Chunk(retained, MaxRanges) {
+		records = append(records, x)
+	}
+	return records
+}
+
+// isCurrent reports whether a look-up or a listing could show an entry, here and after an import.
+func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
+	if r.placeOf(x.Job).Offset == queend.NoOffset && !r.keepsApart(owner, x.Job) {
+		return false
+	}
+	if x.Kind == outcome.Replayed { // the earlier links of a job lead to its history
+		return true
+	}
+	if r.Find(owner, x.Kind, x.Job, 0).Stored != x.Stored {
+		return false
+	}
+	if x.Kind == outcome.Progress {
+		return true
+	}
+	v := r.statusOf(owner, r.subjectOf(x.Job))
+	return v.ending.Kind == x.Kind && v.ending.Time == x.Time
+}
+
+// keepsApart reports whether an import can tell a job without a message from the others with its id. It knows such a
+// job only by that id, so the id must name this one, or one whose message is retained.
+func (r *reader) keepsApart(owner *state.Group, job outcome.Job) bool {
+	if name := r.Name(r.queue, job.Home, job.ID); name.Kind != 0 {
+		hasSuccessor := name.Kind == outcome.Renamed && r.placeOf(name.Job).Offset != queend.NoOffset
+		return name.At == job.At || hasSuccessor
+	}
+	_, last, found := r.findMessage(owner, r.homes(job.Home, job.ID), job, false) // format 6 has no names
+	return !found || last.At == job.At || r.placeOf(last.Job).Offset != queend.NoOffset
+}
+
+// recordOf returns the record for an entry, without its place.
+func recordOf(owner *state.Group, x *outcome.Entry) Record {
+	return Record{
+		Kind: recordKinds[x.Kind], Group: owner.Name, Time: x.Time, Started: x.Started,
+		Attempts: x.Attempts, Failures: x.Failures, Worker: x.Worker, Error: x.Error, Value: x.Value,
+	}
 }
 
 func (r *reader) placeOf(job outcome.Job) Place {
+	job = r.restoredCopy(job)
 	if p := r.State.Partitions.Peek(job.At.Partition); retains(p, job.At.Offset) {
 		return Place{Ref{p.Name, job.ID}, job.At.Offset}
 	}
 	return Place{Ref{job.Home, job.ID}, queend.NoOffset}
+}
+
+// exportProgress returns the next progress that is still in memory.
+func (r *reader) exportProgress(at place) (records []Record, next place) {
+	from := state.Address{Partition: at.partition, Offset: max(at.offset, 0)}
+	examined := 0
+	for note := range r.State.AnnotationsFrom(state.AnnotationKey{Kind: state.Progress, Queue: r.queue.ID, At: from}) {
+		if note.Queue != r.queue.ID {
+			break
+		}
+		if examined >= examinedPerHold && note.At != from {
+			return records, place{at.source, note.At.Partition, note.At.Offset}
+		}
+		examined, from = examined+1, note.At
+		p, g := r.State.Partitions.Peek(note.At.Partition), r.queue.Groups[note.Group]
+		if p == nil || g == nil {
+			continue
+		}
+		job := outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))
+		if where := r.placeOf(job); where.Offset != queend.NoOffset || r.keepsApart(g, job) {
+			records = append(records, Record{
+				Kind: recordKinds[outcome.Progress], Group: g.Name, Place: where, Time: note.Time,
+				Value: []byte(note.Value),
+			})
+		}
+	}
+	return records, place{source: at.source + 1}
+}
+
+// exportNames returns the next records that say which of several jobs an id names.
+func (r *reader) exportNames(at place) (records []Record, next place) {
+	names := outcome.NamePartition(r.State, r.queue)
+	if names == nil || at.offset >= names.End {
+		return nil, place{source: at.source + 1}
+	}
+	from := max(at.offset, names.Start)
+	end := min(from+examinedPerHold, names.End)
+	for off := from; off < end; off++ {
+		x := r.At(names, off)
+		if recordKinds[x.Kind] != "" && !x.RepeatsName() && r.Name(r.queue, x.Home, x.ID).Stored == off {
+			records = append(records, Record{Kind: recordKinds[x.Kind], Place: r.placeOf(x.Job), Time: x.Time})
+		}
+	}
+	return records, place{source: at.source, offset: end}
 }
 
 // timerPlace begins the places among the annotations for timers. The key and the group follow in hexadecimal.

@@ -39,12 +39,16 @@ func (r *reader) addHistory(v *status) {
 	if v.timer != nil || !r.Ready {
 		return
 	}
-	replays := r.Replays(v.group, r.First(v.group, v.subject.Job))
-	if !slices.ContainsFunc(replays, func(job outcome.Job) bool { return job.At == v.subject.At }) { // its link is void
+	replays := r.Replays(v.group, r.firstOf(v.group, v.subject.Job))
+	isSubject := func(job outcome.Job) bool { return v.subject.IsAt(r.restoredCopy(job)) }
+	if !slices.ContainsFunc(replays, isSubject) { // its link is void
 		replays = append(replays, v.subject.Job)
 	}
 	for _, job := range replays[max(len(replays)-outcome.MaxAttempts, 0):] {
-		v.history = slices.Concat(v.history, r.Attempts(v.group, job.At), r.Log(v.group, job.At))
+		job = r.restoredCopy(job)
+		for _, one := range append(r.Originals(v.group.Queue, job), job) {
+			v.history = append(v.history, r.historyOf(v.group, one)...)
+		}
 	}
 	last := outcome.Entry{Started: v.StartedAt, Attempts: v.Attempts, Worker: v.Worker}
 	switch {
@@ -58,6 +62,13 @@ func (r *reader) addHistory(v *status) {
 		return
 	}
 	v.history = append(v.history, last)
+}
+
+// historyOf returns the entries about the attempts at one message.
+func (r *reader) historyOf(g *state.Group, job outcome.Job) []outcome.Entry {
+	attempts := r.Attempts(g, job)
+	slices.Reverse(attempts)
+	return append(attempts, r.Log(g, job)...)
 }
 
 func (v *status) historyBytes() (n int) {

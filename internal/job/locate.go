@@ -99,15 +99,17 @@ func (r *reader) laterJob(
 			last = outcome.Entry{}
 		}
 	}
+	taken := max(last.Time, last.StoredAt)                                   // an import stores a name after the messages and the dead letters
 	isTakenOver := last.Kind == outcome.Renamed || last.Kind == outcome.Held // although an earlier job may fail later
 	for i := 0; i < len(homes) && pushed == 0 && !isTakenOver; i++ {
 		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
-			if letter.FailedAt > last.Time {
-				last = outcome.Entry{Time: letter.FailedAt, Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
+			if letter.FailedAt > taken {
+				taken = letter.FailedAt
+				last = outcome.Entry{Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
 			}
 		}
 	}
-	return last.At, last.Time >= max(pushed, 1) && r.Ready
+	return last.At, taken >= max(pushed, 1) && r.Ready
 }
 
 func (r *reader) homes(name string, txn []byte) []*state.Partition {

@@ -35,7 +35,7 @@ func (r *reader) follow(g *state.Group, s subject) status {
 		if v.ending.Kind != outcome.Replayed || !r.Ready {
 			break
 		}
-		v = r.statusOf(g, r.subjectOf(v.ending.To))
+		v = r.statusOf(g, r.subjectOf(r.restoredCopy(v.ending.To)))
 	}
 	v.Ref = first
 	return v
@@ -46,7 +46,7 @@ func (r *reader) statusOf(g *state.Group, s subject) status {
 	if !r.Ready { // the subject may be incomplete
 		return status{}
 	}
-	first := r.First(g, s.Job)
+	first := r.firstOf(g, s.Job)
 	v := status{group: g, subject: s, Job: Job{
 		Ref: Ref{first.Home, first.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name,
 		Offset: queend.NoOffset, CreatedAt: s.pushed, UnknownGroup: isUnknown(g),
@@ -140,14 +140,20 @@ var endStates = map[outcome.Kind]State{
 func (r *reader) addEnd(v *status, p *state.Partition) {
 	g, s := v.group, v.subject
 	end := r.Ending(g, s.Job, s.pushed)
+	if end.Kind == outcome.Unknown || end.IsImported() {
+		s, end = r.endOfOriginal(g, s, end)
+	}
 	letter := r.letterOf(g, p, s)
-	if letter == nil && end.Kind == outcome.Unknown {
+	if letter == nil && end.Kind == 0 {
 		letter = r.letterOfOriginal(g, p, s)
 	}
+	recorded := end.Time
+	if end.Time != outcome.Implied && end.Kind != outcome.Replayed { // an import stores it after the dead letters
+		recorded = max(end.Time, end.StoredAt)
+	}
 	switch {
-	case letter == nil:
-	case end.Kind == outcome.Expired: // an import gives its dead letter a later time
-	case letter.FailedAt > end.Time || end.Kind == outcome.Unknown:
+	case letter == nil, end.Kind == outcome.Expired:
+	case letter.FailedAt > recorded || end.Kind == outcome.Unknown:
 		end = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
 	case end.Kind != outcome.Filed: // the group has had the message again since
 		letter = nil
@@ -156,18 +162,29 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 	switch isInCursor := end.Kind == outcome.Completed && end.End != 0 && end.Started == 0; {
 	case v.State == "":
 		v.State = r.withoutRecord(g, p, s, end.End != 0)
-	case v.State != Done && !isInCursor: // that range has no times
+	case v.State != Done && !isInCursor && end.Time != outcome.Implied: // those ranges have no times
 		v.StartedAt, v.EndedAt, v.Attempts, v.Failures = end.Started, end.Time, end.Attempts, end.Failures
 		v.Worker, v.Error, v.Result = end.Worker, end.Error, end.Value
 	}
 	if letter != nil {
 		r.addLetter(v, letter)
 	}
-	if progress, found := r.State.JobAnnotation(v.progressKey()); found {
-		v.Progress = []byte(progress.Value)
-	} else {
-		v.Progress = r.Find(g, outcome.Progress, s.Job, s.pushed).Value
+	v.Progress = r.lastProgress(g, v.subject)
+}
+
+// lastProgress returns the last that a worker has reported of a finished job.
+func (r *reader) lastProgress(g *state.Group, s subject) []byte {
+	for _, job := range slices.Insert(r.Originals(g.Queue, s.Job), 0, s.Job) {
+		key := state.AnnotationKey{Kind: state.Progress, Queue: g.Queue.ID, At: job.At, Group: g.Name}
+		if progress, found := r.State.JobAnnotation(key); found {
+			return []byte(progress.Value)
+		}
+		if entry := r.Find(g, outcome.Progress, job, s.pushed); entry.Kind != 0 {
+			return entry.Value
+		}
+		s.pushed = 0
 	}
+	return nil
 }
 
 // withoutRecord returns the state of a passed message for which no end is found. That is "" if its retention is over.
@@ -204,20 +221,6 @@ func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.
 		}
 	}
 	return newest
-}
-
-// letterOfOriginal returns the dead letter of a message that a restore has brought back at another offset, or nil.
-func (r *reader) letterOfOriginal(g *state.Group, p *state.Partition, s subject) *state.DeadLetter {
-	if !retains(p, s.At.Offset) {
-		return nil
-	}
-	for _, letter := range slices.Backward(r.lettersOf(g, p, s.ID)) {
-		d, _, found, ready := r.svc.deadLetters.Read(r.Messages, letter)
-		if m, _ := r.message(p, s.At.Offset); r.Needs(ready) && found && d.MessageID == m.ID {
-			return letter
-		}
-	}
-	return nil
 }
 
 func (r *reader) addLetter(v *status, letter *state.DeadLetter) {

@@ -97,6 +97,7 @@ type exportLine struct {
 	Cron       string  `json:"cron,omitempty"`
 	TimeZone   string  `json:"timeZone,omitempty"`
 	Base64     *string `json:"payloadBase64,omitempty"` // replaces a Payload that is not JSON
+	Follow     bool    `json:"follow,omitempty"`
 	Encrypted  bool    `json:"encrypted,omitempty"`
 	TTLSeconds int     `json:"ttlSeconds,omitempty"`
 

@@ -78,7 +78,7 @@ func timerLine(t *client.Timer) exportLine {
 	v := exportLine{
 		Kind: "timer", Queue: t.Queue, Key: t.Key, Partition: t.Partition, TransactionID: t.TransactionID, Payload: remote.JSONPayload(t.Payload),
 		DeliverAt: t.DeliverAt, Cron: t.Cron, TimeZone: t.TimeZone, Encrypted: t.Encrypted,
-		Priority: t.Priority, TTLSeconds: t.TTLSeconds,
+		Priority: t.Priority, TTLSeconds: t.TTLSeconds, Follow: t.Follow,
 	}
 	if v.Payload == nil || timer.TooDeep(t.Payload) { // a reader of the line may have a limit too
 		v.Payload, v.Base64 = nil, new(base64.StdEncoding.EncodeToString(t.Payload))

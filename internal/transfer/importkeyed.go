@@ -174,6 +174,7 @@ func timerOfLine(v *exportLine) (t dueTimer, err error) {
 	t.op = client.TimerOp{
 		Queue: v.Queue, Key: v.Key, Partition: v.Partition, TransactionID: v.TransactionID, Payload: v.Payload,
 		Encrypted: v.Encrypted, Cron: v.Cron, TimeZone: v.TimeZone, Priority: v.Priority, TTLSeconds: v.TTLSeconds,
+		Follow: v.Follow,
 	}
 	if t.due, err = timeOfMember("deliverAt", v.DeliverAt); err != nil {
 		return t, err

@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"queend/client"
+	"queend/internal/job"
 	"queend/internal/state"
 )
 
-// The results and unusual outcomes of jobs follow the groups, whose cursors they need, and precede the timers, which
+// The outcomes of jobs follow the groups, whose cursors they need, and precede the timers, which
 // may be cancelled for one group. The cancel of a message is in its own line, so that no worker gets it in between.
 
 // jobOutcome is an outcome as the broker exports and imports it.
@@ -17,7 +19,9 @@ type jobOutcome struct {
 	Outcome string `json:"outcome"`
 	Group   string `json:"consumerGroup,omitempty"`
 	jobPlace
-	Time       string          `json:"time"`
+	Ranges     [][2]int64      `json:"ranges,omitempty"` // the first and the last offset of each
+	Time       string          `json:"time,omitempty"`
+	StartedAt  string          `json:"startedAt,omitempty"`
 	Attempts   int64           `json:"attempts,omitempty"`
 	RetryCount int64           `json:"retryCount,omitempty"`
 	Worker     string          `json:"worker,omitempty"`
@@ -30,7 +34,7 @@ type jobOutcome struct {
 
 type jobPlace struct {
 	Partition     string `json:"partition,omitempty"`
-	TransactionID string `json:"transactionId"`
+	TransactionID string `json:"transactionId,omitempty"`
 	Offset        *int64 `json:"offset,omitempty"`
 }
 
@@ -48,8 +52,8 @@ func (e *exporter) jobs(queue string) error {
 			return nil
 		}
 		for i := 0; i < len(page.Outcomes) && err == nil; i++ {
-			if job := &page.Outcomes[i]; e.covers(job) {
-				err = e.line(exportLine{Kind: "job", Queue: queue, Job: job})
+			if x := &page.Outcomes[i]; e.covers(x) {
+				err = e.line(exportLine{Kind: "job", Queue: queue, Job: x})
 			}
 		}
 		if err != nil {
@@ -61,11 +65,12 @@ func (e *exporter) jobs(queue string) error {
 }
 
 // covers reports whether the flags that narrow the export leave an outcome in. They leave all timers in.
-func (e *exporter) covers(job *jobOutcome) bool {
-	inPartition := e.onlyPartition == "" || state.JobHome(job.Partition) == state.JobHome(e.onlyPartition)
-	inTime := !e.isTooNew(&client.Record{Time: job.Time})
+func (e *exporter) covers(x *jobOutcome) bool {
+	inPartition := e.onlyPartition == "" || state.JobHome(x.Partition) == state.JobHome(e.onlyPartition)
+	hasMessages := x.Offset != nil || x.Ranges != nil // an import leaves it out if it lacks them
+	inTime := hasMessages || !e.isTooNew(&client.Record{Time: x.Time})
 	selected := inPartition && inTime
-	return job.TimerKey != "" || selected
+	return x.TimerKey != "" || selected
 }
 
 // jobImport is the part of an importer that deals with the outcomes of jobs.
@@ -84,16 +89,39 @@ func (m *importer) addOutcome(v *exportLine, size int) error {
 			return err
 		}
 	}
-	for _, at := range []*jobPlace{&v.Job.jobPlace, v.Job.First, v.Job.To} {
-		if at != nil && at.Offset != nil {
-			at.Offset = m.partition(v.Queue, at.Partition).stored.translate(*at.Offset)
+	m.outcomesOf = v.Queue
+	for _, one := range m.translateOutcome(v.Queue, *v.Job) {
+		if m.outcomes.add(&one, m.location, size) {
+			if err := m.flush(); err != nil {
+				return err
+			}
 		}
 	}
-	m.outcomesOf = v.Queue
-	if m.outcomes.add(v.Job, m.location, size) {
-		return m.flush()
-	}
 	return nil
+}
+
+// translateOutcome returns what an outcome says of the copies of its messages. Any other message that the broker has
+// with such an id is another job, or has its own outcomes.
+func (m *importer) translateOutcome(queue string, x jobOutcome) (all []jobOutcome) {
+	copies := m.partition(queue, x.Partition).copies
+	if x.Ranges != nil {
+		for x.Ranges = range slices.Chunk(copies.translateRanges(x.Ranges), job.MaxRanges) {
+			all = append(all, x)
+		}
+		return all
+	}
+	if x.Offset != nil {
+		x.Offset = copies.translate(*x.Offset)
+		if x.Offset == nil {
+			return nil
+		}
+	}
+	for _, at := range []*jobPlace{x.First, x.To} {
+		if at != nil && at.Offset != nil {
+			at.Offset = m.partition(queue, at.Partition).stored.translate(*at.Offset)
+		}
+	}
+	return []jobOutcome{x}
 }
 
 func (m *importer) storeOutcomes(batch []*jobOutcome) error {

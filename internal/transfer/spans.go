@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
 // span maps count consecutive offsets from source in the export to target in the
@@ -43,6 +44,18 @@ func (s spans) translate(source int64) *int64 {
 		return nil
 	}
 	return new(s[i].target + source - s[i].source)
+}
+
+// translateRanges returns the new offsets of the imported messages in some ranges of a first and a last offset.
+func (s spans) translateRanges(ranges [][2]int64) (all [][2]int64) {
+	for _, r := range ranges {
+		i := sort.Search(len(s), func(i int) bool { return s[i].source+s[i].count > r[0] })
+		for ; i < len(s) && s[i].source <= r[1]; i++ {
+			x, shift := s[i], s[i].target-s[i].source
+			all = append(all, [2]int64{max(r[0], x.source) + shift, min(r[1], x.source+x.count-1) + shift})
+		}
+	}
+	return all
 }
 
 // hasTarget reports whether an exported message has an offset in the importing broker.

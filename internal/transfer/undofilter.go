@@ -88,7 +88,8 @@ func (f *undoFilter) admit(v *exportLine) bool {
 		}
 		return lostRest
 	case "job":
-		return lostRest || f.lostMessage(v.Job.Partition, v.Job.Offset) || f.lostTimer(v.Job.TimerKey)
+		lostSome := v.Job.Ranges != nil && f.lostMessage(v.Job.Partition, &v.Job.Ranges[0][0])
+		return lostRest || lostSome || f.lostMessage(v.Job.Partition, v.Job.Offset) || f.lostTimer(v.Job.TimerKey)
 	case "timer":
 		return f.admitTimer(v)
 	}

@@ -160,15 +160,25 @@ func TestJ9_JobsAreListedInPagesAndCounted(t *testing.T) {
 	e.get("/api/v1/jobs/" + seg(e.queue()) + "?state=waiting").want(404)
 }
 
-func TestJ5_OutcomesAreExportedAndImportedOnce(t *testing.T) {
+func TestJ5_OutcomesAreImportedOnceAndReplaceNoEndOfTheBroker(t *testing.T) {
 	e := shared(t)
-	from, to := e.jobQueue("a"), e.jobQueue("a")
+	acked, from, to := e.jobQueue("a"), e.jobQueue("a"), e.jobQueue("a")
+	e.finish("", e.pop(acked).want("a"))
 	held := e.pop(from).want("a")
 	accepted(e.ackItems("", ackItem("a", held.pid(), held.lease, "completed", `"result":7`))...)
-	e.finish("", e.pop(to).want("a"))
 	outcomes := e.post("/internal/export/jobs", `{"queue":`+quote(from)+`}`).obj(200).at("outcomes").text()
-	for _, stored := range []int{1, 0} {
-		e.post("/internal/import/jobs", `{"queue":`+quote(to)+`,"outcomes":`+outcomes+`}`).obj(200).is("stored", stored)
+	importInto := func(queue string, stored int) {
+		body := `{"queue":` + quote(queue) + `,"outcomes":` + outcomes + `}`
+		e.post("/internal/import/jobs", body).obj(200).is("stored", stored)
 	}
+	importInto(acked, 0)
+	e.job(acked, "a").is("state", "completed").lacks("result")
+
+	importInto(to, 0) // its job is waiting
+	cursor := `{"partition":` + quote(e.job(to, "a").str("partition")) + `,"from":0,"next":1}`
+	e.post("/internal/import", `{"queue":`+quote(to)+`,"groups":[{"cursors":[`+cursor+`]}]}`).obj(200)
+	e.job(to, "a").is("state", "done")
+	importInto(to, 1)
+	importInto(to, 0)
 	e.job(to, "a").is("state", "completed", "result", 7)
 }

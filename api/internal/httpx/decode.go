@@ -25,7 +25,8 @@ import (
 //	schema:"any"     what openapi.json shows for a type that does not tell (schemaTypes in the tests of api)
 //
 // A field is a string, which must be a valid name, a bool, an int64, a json.RawMessage, a jsonscan.Value that
-// the handler checks later, a wire.Instant, a Decoder, or a pointer to one of these. Raw values point into the body.
+// the handler checks later, a wire.Instant or ExactInstant, a Decoder, or a pointer to one of these. Raw values point
+// into the body.
 
 // Field is a member of an object while it is decoded.
 type Field struct {
@@ -114,6 +115,8 @@ func (f Field) store(field reflect.Value) error {
 		return ReadBool(f.Key, f.Value, into)
 	case *int64:
 		return ReadInt(f.Key, f.Value, into)
+	case *wire.ExactInstant:
+		return (*Time)(into).Decode(f)
 	case *wire.Instant:
 		return (*Time)(into).Decode(f)
 	case *json.RawMessage:

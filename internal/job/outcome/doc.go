@@ -11,6 +11,8 @@
 //	unfinished.go          whether that is a timer or a message that is not over
 //	history.go             the attempts and the log of a job
 //	notice.go              telling another queue of a failure
+//	imported.go            the entries from another broker
+//	restored.go            the messages that have come back after a purge
 //	format6.go             the ends from before all were recorded
 //
 // # Design

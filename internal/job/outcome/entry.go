@@ -32,6 +32,7 @@ const (
 	Postponed // its worker has handed it back without a failure
 	Lost      // its lease has expired
 	Logged    // lines of its log
+	Restored  // a range of copies of the purged messages from First on
 )
 
 // contents names the content of the outcome partition for each kind that concerns one job. The names are on disk.
@@ -39,6 +40,7 @@ var contents = [...]string{
 	Completed: "completed", Filed: "filed", Dropped: "dropped", Expired: "expired", Cancelled: "cancelled",
 	Replayed: state.LinkContent, Progress: "progress", Named: nameContent, Renamed: nameContent,
 	Held: nameContent, Failed: attemptContent, Postponed: attemptContent, Lost: attemptContent, Logged: "log",
+	Restored: "restored",
 }
 
 const (
@@ -99,10 +101,11 @@ type Entry struct {
 	Reported Reported // not stored
 
 	// Decode sets these.
-	Group    queend.GroupID // 0: all
-	Stored   queend.Offset  // in its outcome partition
-	StoredAt int64
-	version  byte
+	Group     queend.GroupID // 0: all
+	Stored    queend.Offset  // in its outcome partition
+	StoredAt  int64
+	version   byte
+	storedKey []byte
 }
 
 // The versions of an entry. A cluster writes the first until it is upgraded.
@@ -156,7 +159,7 @@ func (x *Entry) encode(e *codec.Encoder, version byte, group queend.GroupID) {
 	if x.Kind == Logged {
 		e.Int(x.LogBytes)
 	}
-	if x.Kind == Replayed {
+	if x.Kind == Replayed || x.Kind == Restored {
 		x.First.encode(e)
 		x.To.encode(e)
 	}
@@ -202,7 +205,7 @@ func Decode(m *segment.Message) (x Entry, err error) {
 	if x.Kind == Logged {
 		x.LogBytes = d.Int()
 	}
-	if x.Kind == Replayed {
+	if x.Kind == Replayed || x.Kind == Restored {
 		x.First, x.To = decodeJob(&d), decodeJob(&d)
 	}
 	if x.isKeyedByID(x.version) {
@@ -215,6 +218,6 @@ func Decode(m *segment.Message) (x Entry, err error) {
 	if x.Time == 0 {
 		x.Time = m.Time
 	}
-	x.Value, x.Stored, x.StoredAt = d.Buf, m.Offset, m.Time
+	x.Value, x.Stored, x.StoredAt, x.storedKey = d.Buf, m.Offset, m.Time, m.TxnID
 	return x, d.Err
 }

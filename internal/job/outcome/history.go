@@ -38,8 +38,8 @@ func (w Writer) addInterrupted(p *state.Partition, cur *state.Cursor, off queend
 }
 
 // Attempts returns a group's last attempts at a message, the newest first.
-func (r *Reader) Attempts(g *state.Group, at state.Address) (all []Entry) {
-	for x := range r.each(Partition(r.State, g, Failed), addressKey(at), 0) {
+func (r *Reader) Attempts(g *state.Group, job Job) (all []Entry) {
+	for x := range r.each(Partition(r.State, g, Failed), historyKey(job), 0) {
 		if x.Group == g.ID {
 			all = append(all, *x)
 		}
@@ -57,10 +57,10 @@ func (r *Reader) LastLogged(g *state.Group, at state.Address) Entry {
 
 // Log returns a group's last entries in the log of a message, the oldest first. It finds all before it reads any, so
 // that one round notes the reads.
-func (r *Reader) Log(g *state.Group, at state.Address) (all []Entry) {
+func (r *Reader) Log(g *state.Group, job Job) (all []Entry) {
 	p := Partition(r.State, g, Logged)
 	var offsets []queend.Offset
-	for off := range r.offsets(p, addressKey(at), 0) {
+	for off := range r.offsets(p, historyKey(job), 0) {
 		offsets = append(offsets, off)
 	}
 	for _, off := range slices.Backward(offsets) {
@@ -70,3 +70,6 @@ func (r *Reader) Log(g *state.Group, at state.Address) (all []Entry) {
 	}
 	return all
 }
+
+// historyKey is the address of a message, or the id of a job that was imported without one.
+func historyKey(job Job) []byte { return new(Entry{Kind: Failed, Job: job}).key(format7Entry) }

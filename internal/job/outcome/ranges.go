@@ -49,6 +49,14 @@ type rangeWriter struct {
 
 // add adds a range, which is an entry without gaps.
 func (rw *rangeWriter) add(w Writer, next *Entry) {
+	if !rw.extend(w, next) {
+		rw.flush(w)
+		rw.entry, rw.lastFrom = *next, next.At.Offset
+	}
+}
+
+// extend joins such a range to the open entry if it can.
+func (rw *rangeWriter) extend(w Writer, next *Entry) bool {
 	x := &rw.entry
 	isAlike := x.End != 0 && x.Started == next.Started && x.Attempts == next.Attempts && x.Failures == next.Failures &&
 		x.Worker == next.Worker
@@ -59,9 +67,9 @@ func (rw *rangeWriter) add(w Writer, next *Entry) {
 		x.gaps = append(binary.AppendUvarint(x.gaps, uint64(x.End-rw.lastFrom)), byte(gap))
 		x.End, rw.lastFrom = next.End, next.At.Offset
 	default:
-		rw.flush(w)
-		rw.entry, rw.lastFrom = *next, next.At.Offset
+		return false
 	}
+	return true
 }
 
 func (rw *rangeWriter) flush(w Writer) {

@@ -53,7 +53,7 @@ func HasUnusualRanges(s *state.State, g *state.Group) bool {
 // HoldsJobs reports whether the entries of an outcome partition each tell something about one job.
 func HoldsJobs(outcomePartition *state.Partition) bool {
 	content, _ := state.SplitOutcomePartitionName(outcomePartition.Name)
-	return content != nameContent && slices.Contains(contents[:], content)
+	return content != nameContent && content != contents[Restored] && slices.Contains(contents[:], content)
 }
 
 // At returns the entry at an offset of an outcome partition. Its Kind is 0 if it has been removed.
@@ -172,13 +172,20 @@ func (r *Reader) Ending(g *state.Group, job Job, pushed int64) (last Entry) {
 
 var rangeContents = [...]string{usualRanges, unusualRanges}
 
-// rangeOf returns a group's newest range with a message, among those up to a level.
+// rangeOf returns a group's latest range with a message, among those up to a level.
 func (r *Reader) rangeOf(g *state.Group, content string, at state.Address, highest int) (last Entry) {
 	outcomePartition, from := outcomePartitionOf(r.State, g, content), queend.Offset(0)
 	for level := 0; level <= highest && at != Nowhere && outcomePartition != nil; level++ {
 		for entry := range r.each(outcomePartition, blockKey(at.Partition, at.Offset, level), from) {
-			if entry.Group == g.ID && entry.covers(at.Offset) {
-				last, from = *entry, entry.Stored+1
+			if entry.Group != g.ID || !entry.covers(at.Offset) {
+				continue
+			}
+			if entry.Time == last.Time && entry.Stored > last.Stored {
+				last = *entry
+			}
+			last = later(last, *entry)
+			if !entry.IsImported() && entry.Kind != Unknown { // none that was stored before it is later
+				from = entry.Stored + 1
 				break
 			}
 		}
@@ -213,7 +220,7 @@ func (r *Reader) Replays(g *state.Group, first Job) []Job {
 	var all []Job
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
 		for link := range r.each(Partition(r.State, owner, Replayed), idKey(first.Home, first.ID), 0) {
-			if link.At == first.At && link.Group == owner.ID && !slices.ContainsFunc(all, link.To.isAt) {
+			if link.At == first.At && link.Group == owner.ID && !slices.ContainsFunc(all, link.To.IsAt) {
 				all = append(all, link.To)
 			}
 		}
@@ -223,7 +230,8 @@ func (r *Reader) Replays(g *state.Group, first Job) []Job {
 	return all
 }
 
-func (j *Job) isAt(other Job) bool { return j.At == other.At }
+// IsAt is Is for a value.
+func (j *Job) IsAt(other Job) bool { return j.Is(&other) }
 
 // KeepsAllSince reports whether a group still has every entry for an end that was stored after a time.
 func (r *Reader) KeepsAllSince(g *state.Group, since int64) bool {

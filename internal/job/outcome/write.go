@@ -45,16 +45,22 @@ func (w Writer) AddRange(kind Kind, p queend.PartitionID, from, end queend.Offse
 
 func (w Writer) addRange(x *Entry) {
 	level := levelOf(x.End - x.At.Offset)
-	entry, last, content := []Entry{*x}, x.End-1, unusualRanges
-	isUnseen := x.Kind == Skipped || x.Kind == Unknown
-	isUsual := isUnseen && w.version() == format7Entry // an older member would not look there
-	if isUsual || x.Kind == Completed {
-		content = usualRanges
-	}
+	entry, last, content := []Entry{*x}, x.End-1, w.rangeContent(x.Kind)
 	w.push(content, entry, func(*Entry) []byte { return blockKey(x.At.Partition, x.At.Offset, level) })
 	if blockOf(last, level) != blockOf(x.At.Offset, level) {
 		w.push(content, entry, func(*Entry) []byte { return blockKey(x.At.Partition, last, level) })
 	}
+}
+
+func (w Writer) rangeContent(kind Kind) string {
+	isUnseen := kind == Skipped || kind == Unknown
+	switch {
+	case kind == Restored:
+		return contents[Restored]
+	case kind == Completed, isUnseen && w.version() == format7Entry: // an older member would not look there
+		return usualRanges
+	}
+	return unusualRanges
 }
 
 func (w Writer) version() byte {

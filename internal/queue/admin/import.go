@@ -399,12 +399,30 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	if in.Producer != nil {
 		m.Producer, m.HasProducer = []byte(*in.Producer), true
 	}
-	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, in.Offset, &m, &deadletter.Body{
+	p.svc.deadLetters.Add(p.rec, p.partition(in.Partition), in.Group, p.offsetOf(in), &m, &deadletter.Body{
 		Retries: in.Retries, Attempts: in.Attempts, Enqueued: p.svc.state.Clock.Steady(in.Enqueued), Text: in.Error, LastError: in.LastError, Payload: payload,
 	})
 	p.deadLetters[in.ID] = true
 	p.out.Letters++
 	return nil
+}
+
+// offsetOf finds the message of a dead letter that names none. A restore may have moved it in the source.
+func (p *importPlan) offsetOf(in *ImportLetter) queend.Offset {
+	at := p.partition(in.Partition)
+	if in.Offset != queend.NoOffset || in.Origin.ID.IsZero() || at.Unwritten() || at.Empty() {
+		return in.Offset
+	}
+	last, ready := p.lookup.FindLast(at, in.TxnID, p.rec.Timestamp, max(at.Start, at.LocalIDs()), at.End-1)
+	var m segment.Message
+	if ready && last.Found {
+		m, _, ready = p.lookup.Messages().Get(at, last.Offset)
+	}
+	p.unready = p.unready || !ready
+	if _, origin := header.SplitOrigin(m.Headers); origin.ID == in.Origin.ID {
+		return last.Offset
+	}
+	return queend.NoOffset
 }
 
 // wasReplayed reports whether the partition or the pool of a dead letter has its replay, which a second one would

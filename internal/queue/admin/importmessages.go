@@ -8,6 +8,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
@@ -190,6 +191,7 @@ func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	for k, i := range x.indexes {
 		x.notePushed(i, &pushed[k], push.PartitionOf(&x.items[k]))
 	}
+	x.noteRestored()
 	if err := x.checkConflation(); x.unready || err != nil {
 		return err
 	}
@@ -275,6 +277,33 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 	if q != nil && len(m.Done) > 0 {
 		x.markDone(m, cmp.Or(x.partitionOf(m), x.svc.plannedPartition(q, m.Partition, partition)), res.Offset)
 	}
+}
+
+// noteRestored lets the new copies of purged messages keep what is recorded about their originals (J2).
+func (x *messagePlan) noteRestored() {
+	var p *state.Partition
+	var copies state.OffsetRange
+	var original queend.Offset
+	flush := func() {
+		if p != nil {
+			w := outcome.For(x.svc.engine, x.rec, outcome.AllGroups(p.Queue))
+			w.AddRestored(p.ID, copies.From, copies.End, original)
+		}
+	}
+	for _, i := range x.indexes {
+		m, res := &x.in.Messages[i], &x.results[i]
+		at := x.partitionOf(m)
+		isStored := x.in.Purged && res.Status == produce.PushQueued && at != nil && m.identified() && !m.Missed
+		if !isStored || m.Offset >= at.Start || x.svc.state.Clock.Steady(m.Time) < at.Created {
+			continue
+		}
+		if at != p || res.Offset != copies.End || m.Offset-original != res.Offset-copies.From {
+			flush()
+			p, copies.From, original = at, res.Offset, m.Offset
+		}
+		copies.End = res.Offset + 1
+	}
+	flush()
 }
 
 func (x *messagePlan) markDone(m *ImportMessage, p *state.Partition, at queend.Offset) {

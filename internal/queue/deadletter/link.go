@@ -1,6 +1,8 @@
 package deadletter
 
 import (
+	"slices"
+
 	"queend/internal/job/outcome"
 	"queend/internal/queue/header"
 	"queend/internal/state"
@@ -65,7 +67,7 @@ func (r *replay) isTaken(q *state.Queue, first outcome.Job) (taken, ready bool) 
 	for _, p := range r.svc.producer.Homes(q, first.Home, first.ID) {
 		other := jobs.FindUnfinished(p, first.ID, p.End)
 		if other.Stage != outcome.Over && other.At != first.At {
-			taken = true
+			taken = taken || !slices.ContainsFunc(jobs.Originals(q, other.Job), first.IsAt)
 		}
 	}
 	return taken, jobs.Ready

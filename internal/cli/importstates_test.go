@@ -1,0 +1,212 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/api"
+	"queend/internal/cli/exit"
+	"queend/internal/engine"
+)
+
+type members = map[string]any
+
+// jobScript takes jobs of the queue q through their lives, as the group g.
+type jobScript struct{ *testBroker }
+
+func (s jobScript) call(method, path string, query url.Values, body any) (reply members) {
+	s.Helper()
+	text, err := s.client().Call(s.Context(), method, "/api/v1"+path, query, body)
+	assert.NilError(s, err)
+	assert.NilError(s, json.Unmarshal(text, &reply))
+	return reply
+}
+
+func (s jobScript) push(id string, more members) (status any) {
+	s.Helper()
+	item := members{"queue": "q", "transactionId": id, "payload": 1}
+	for name, value := range more {
+		item[name] = value
+	}
+	text, err := s.client().Call(s.Context(), http.MethodPost, "/api/v1/push", nil, members{"items": []any{item}})
+	assert.NilError(s, err)
+	var results []members
+	assert.NilError(s, json.Unmarshal(text, &results))
+	return results[0]["status"]
+}
+
+// attempt pops the next job, writes to its log, and acks it.
+func (s jobScript) attempt(status string, ack members) {
+	s.Helper()
+	query := url.Values{"consumerGroup": {"g"}, "subscriptionMode": {"all"}, "batch": {"1"}}
+	m := s.call(http.MethodGet, "/pop/queue/q", query, nil)["messages"].([]any)[0].(members)
+	job := "/jobs/q/" + m["transactionId"].(string)
+	s.call(http.MethodPost, job+"/log", nil, members{"leaseId": m["leaseId"], "lines": []string{"will be " + status}})
+	s.call(http.MethodPost, job+"/progress", nil, members{"leaseId": m["leaseId"], "progress": 50})
+	body := members{"status": status, "consumerGroup": "g"}
+	for _, name := range []string{"transactionId", "partitionId", "leaseId"} {
+		body[name] = m[name]
+	}
+	for name, value := range ack {
+		body[name] = value
+	}
+	s.post("/api/v1/ack", body)
+}
+
+func (s jobScript) run(id, status string, ack members) {
+	s.Helper()
+	s.push(id, members{"replace": true})
+	s.attempt(status, ack)
+}
+
+// liveThroughEveryEnd returns the ids of the jobs.
+func (s jobScript) liveThroughEveryEnd() []string {
+	s.do("queue configure q -create -jobs -yes retryDelay=0 onFailure=notices")
+	s.drain("g")
+	s.push("skipped", nil)
+	s.call(http.MethodPost, "/consumer-groups/g/queues/q/seek", nil, members{"toEnd": true})
+	s.run("plain", "completed", nil)
+	s.stdoutOf(exit.Empty, "pop", "q", "-group", "late", "-mode", "new")
+	s.run("second", "failed", members{"error": strings.Repeat("long ", 400), "delayMs": 0})
+	s.attempt("completed", members{"result": 7})
+	s.run("dead", "dlq", members{"error": "no such customer"})
+	s.run("retried", "dlq", members{"error": "not yet"})
+	s.call(http.MethodPost, "/jobs/q/retried/retry", nil, members{"group": "g"})
+	s.attempt("completed", nil)
+	s.run("reused", "completed", members{"result": "of the first"})
+	s.run("reused", "completed", nil)
+	s.push("replaced", nil)
+	s.run("replaced", "completed", members{"result": "of the second"})
+	s.push("cancelled", nil)
+	s.call(http.MethodPost, "/jobs/q/cancelled/cancel", nil, members{})
+	return strings.Fields("skipped plain second dead retried reused replaced cancelled")
+}
+
+// describe returns all that a group's look-ups, listings and counts say, except for what a copy has anew.
+func (s jobScript) describe(group string, ids []string) (all []string) {
+	s.Helper()
+	for _, id := range ids {
+		job := s.call(http.MethodGet, "/jobs/q/"+id, url.Values{"group": {group}, "history": {"true"}}, nil)
+		for _, name := range []string{"createdAt", "message"} {
+			delete(job, name)
+		}
+		all = append(all, fmt.Sprint(job))
+	}
+	for _, state := range strings.Fields("waiting completed failed cancelled skipped done") {
+		var listed []string
+		for _, job := range s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {state}}, nil)["jobs"].([]any) {
+			listed = append(listed, job.(members)["id"].(string))
+		}
+		slices.Sort(listed)
+		all = append(all, fmt.Sprint(state, listed))
+	}
+	counts := s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {"done"}, "counts": {"true"}}, nil)
+	return append(all, fmt.Sprint(counts["counts"]))
+}
+
+// outcomes returns the lines of an export that are about jobs.
+func (s jobScript) outcomes() (all []members) {
+	for _, line := range s.lines(s.do("export -queue q")) {
+		if line["kind"] == "job" {
+			all = append(all, line["job"].(members))
+		}
+	}
+	return all
+}
+
+func TestEveryJobReadsTheSameAfterAnImport(t *testing.T) {
+	t.Parallel()
+	from := jobScript{newTestBroker(t)}
+	ids := from.liveThroughEveryEnd()
+	from.run("moved", "completed", members{"result": 1})
+	from.push("moved", members{"replace": true, "delayMs": 600_000})
+	from.push("never", members{"delayMs": 600_000})
+	ids = append(ids, "moved", "never")
+	from.call(http.MethodPost, "/jobs/q/moved/cancel", nil, members{})
+	from.call(http.MethodPost, "/jobs/q/never/cancel", nil, members{})
+	want, wantLate := from.describe("g", ids), from.describe("late", ids[:2])
+
+	for range 2 { // an import can be exported again
+		to, lines := jobScript{newTestBroker(t)}, from.do("export -queue q")
+		to.importLines(lines)
+		once := to.outcomes()
+		to.importLines(lines)
+		assert.DeepEqual(t, to.outcomes(), once)
+		assert.DeepEqual(t, to.describe("g", ids), want)
+		assert.DeepEqual(t, to.describe("late", ids[:2])[:2], wantLate[:2])
+		assert.Equal(t, to.push("never", nil), "duplicate")
+		assert.Assert(t, !strings.Contains(to.do("export"), `"queue":"notices"`), "the import has sent a notice")
+		to.contains(to.do("export"), `"onFailure":"notices"`)
+		from = to
+	}
+}
+
+func TestAJobWithoutItsMessageKeepsItsEndAndHistoryThroughAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.liveThroughEveryEnd()
+	from.do("queue purge q -yes")
+	ids := strings.Fields("second dead replaced cancelled")
+	want := from.describe("g", ids)
+	lines := from.do("export -queue q")
+	for _, s := range []jobScript{to, to, from} {
+		s.importLines(lines)
+		assert.DeepEqual(t, s.describe("g", ids)[:len(ids)], want[:len(ids)])
+	}
+	assert.DeepEqual(t, from.describe("g", ids), want)
+	assert.Equal(t, to.jobsFor("g", "reused"), "reused=", "it must not read as the first job with its id")
+}
+
+func TestEveryJobReadsTheSameAfterARestore(t *testing.T) {
+	for _, mistakes := range []string{"purge", "delete", "purge purge", "purge delete"} {
+		t.Run(mistakes, func(t *testing.T) {
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
+			s := jobScript{u.testBroker}
+			ids := s.liveThroughEveryEnd()
+			s.run("unfinished", "dlq", nil)
+			s.call(http.MethodPost, "/jobs/q/unfinished/retry", nil, members{"group": "g"})
+			ids = append(ids, "unfinished")
+			want := s.describe("g", ids)
+			for mistake := range strings.FieldsSeq(mistakes) {
+				u.do("queue " + mistake + " q -yes")
+				u.restoreAll()
+				assert.DeepEqual(t, s.describe("g", ids), want)
+			}
+			s.call(http.MethodPost, "/jobs/q/dead/retry", nil, members{"group": "g"})
+			s.attempt("completed", members{"result": 1})
+			s.attempt("completed", members{"result": 2})
+			assert.Equal(t, s.jobsFor("g", "unfinished dead"), "unfinished=completed:1 dead=completed:2")
+		})
+	}
+}
+
+func TestAConsumedOrderedPartitionIsOneRangeInAnExport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("push q -id m " + strings.Repeat("1 ", 2500))
+	for range 3 {
+		from.do("pop q -group g -mode all -n 700 -ack")
+	}
+	to.do("push q -id own 1")
+	to.importLines(from.do("export"))
+	assert.Equal(t, len(from.outcomes()), 1)
+	assert.Equal(t, fmt.Sprint(to.outcomes()[0]["ranges"]), "[[1 2100]]")
+	assert.Equal(t, to.jobsFor("g", "m-1 m-2100 m-2101"), "m-1=completed m-2100=completed m-2101=waiting")
+}
+
+func TestATimerThatFollowsAJobStillDoesAfterAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.post("/api/v1/timers", members{"operations": []members{{
+		"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "MQ==", "delayMs": 600_000, "follow": true,
+	}}})
+	to.importLines(from.do("export"))
+	assert.Equal(t, to.call(http.MethodGet, "/timers/q/k", nil, nil)["follow"], true)
+}
