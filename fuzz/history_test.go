@@ -45,16 +45,20 @@ func (l *life) lastAttempt() *attempt {
 
 // interrupt follows a seek or a removal, which forget an attempt that has no entry yet, except for its log.
 func (l *life) interrupt() {
-	if a := l.lastAttempt(); a != nil && (a.outcome == "" || a.outcome == "completed") {
+	if a := l.lastAttempt(); a != nil && !a.hasEntry() {
 		a.isVoid = true
 	}
 }
+
+// hasEntry reports whether an ack has recorded the attempt by itself, and not as the end of its job.
+func (a *attempt) hasEntry() bool { return a.outcome != "" && a.outcome != "completed" }
 
 // addLog returns how many of some lines the running attempt has room for.
 func (a *attempt) addLog(lines []string, now int64) (stored int) {
 	const limit, perRequest, perLine = 64 << 10, 256, 8
 	for used := a.logBytes + perRequest; stored < len(lines); stored++ {
-		if used += len(lines[stored]) + perLine; used > limit {
+		used += len(lines[stored]) + perLine
+		if used > limit {
 			break
 		}
 		a.log, a.logBytes = append(a.log, job.LogLine{Time: now, Text: lines[stored]}), used
@@ -74,7 +78,8 @@ func verifyHistory(got []job.Attempt, all []*attempt, shown *life) error {
 	for i, a := range slices.Backward(all) {
 		f, last := a.of.facts(), len(got)-1
 		// Only a seek or a new group can make a job run at a message besides the one that is shown.
-		isElsewhere := a.of != shown && (a.of.reopened || shown.reopened || a.outcome == "" || a.outcome == "completed")
+		mayBeHidden := a.of.reopened || shown.reopened || !a.hasEntry()
+		isElsewhere := a.of != shown && mayBeHidden
 		isOptional := a.isVoid || a.startedAt <= f.horizon || isElsewhere
 		switch isShown := last >= 0 && near(got[last].StartedAt, a.startedAt) && got[last].StartedAt >= a.startedAt; {
 		case isShown:
@@ -102,8 +107,12 @@ func (a *attempt) verify(got *job.Attempt, f *facts, isOptional bool) error {
 		want = "running"
 	}
 	isOnlyLog := isOptional && got.Outcome == "" && a.logBytes > 0
-	hasText := got.Error == a.text || got.Error == "" && a.startedAt <= a.of.erasedAt
-	if got.Number != a.number || !isOnlyLog && (got.Outcome != want || !hasText) || a.isErased && got.Error != "" {
+	isRedacted := got.Error == "" && a.startedAt <= a.of.erasedAt
+	isIntact := got.Error == a.text && !a.isErased
+	hasText := isIntact || isRedacted
+	isWhole := got.Outcome == want && hasText
+	isRight := isWhole || isOnlyLog
+	if got.Number != a.number || !isRight {
 		return fmt.Errorf("J10: the attempt %+v must be %s: %+v", *got, want, *a)
 	}
 	kept := those(a.log, func(l job.LogLine) bool { return l.Time > max(f.horizon, a.of.erasedAt) })

@@ -30,7 +30,10 @@ func (r *jobRun) someDeliveries(g *jobGroup) (some []jobDelivery) {
 			return !slices.ContainsFunc(some, func(other jobDelivery) bool { return other.task == d.task })
 		})
 		if r.reuses {
-			from = those(from, func(d jobDelivery) bool { return !d.handle.IsZero() || r.live(d) && !r.hasTwin(d) })
+			from = those(from, func(d jobDelivery) bool {
+				isClearByID := r.live(d) && !r.hasTwin(d)
+				return isClearByID || !d.handle.IsZero()
+			})
 		}
 		if len(from) > 0 {
 			some = append(some, pick(r.Rand, from...))
@@ -79,7 +82,8 @@ func (r *jobRun) ack() {
 		if !r.ordered && r.oneIn(8) && !r.inBatch(d.task) { // that would split the ack of a batch into two calls
 			d.under = queend.ID{}
 		}
-		if !d.under.IsZero() || !r.doomed(d.task) && !r.reuses {
+		needsLease := r.doomed(d.task) || r.reuses
+		if !d.under.IsZero() || !needsLease {
 			acks = append(acks, r.ackOf(d, r.signal()))
 		}
 	}

@@ -55,7 +55,8 @@ func (m *jobModel) names() (all []jobName) {
 func (m *jobModel) unfinished(n jobName) []*task {
 	return m.tasks(func(t *task) bool {
 		isWanted := !t.passed && t.expires > m.now && t.cancelledAt() == 0
-		return t.root().name() == n && t.pending() && (isWanted || m.running(t))
+		isOpen := isWanted || m.running(t)
+		return t.root().name() == n && t.pending() && isOpen
 	})
 }
 
@@ -63,7 +64,8 @@ func (m *jobModel) unfinished(n jobName) []*task {
 // one of several groups can cause that, and J11 then considers only one of them.
 func (m *jobModel) isContested(n jobName) bool {
 	all := those(m.jobs, func(j *modelJob) bool { return j.root().name() == n })
-	return slices.ContainsFunc(m.unfinished(n), func(t *task) bool { return t.modelJob != all[len(all)-1] })
+	isEarlier := func(t *task) bool { return t.modelJob != all[len(all)-1] }
+	return m.reuses && slices.ContainsFunc(m.unfinished(n), isEarlier)
 }
 
 // isDuplicate reports whether a push must be one, and whether it may.
@@ -78,7 +80,8 @@ func (m *jobModel) isDuplicate(n jobName) (must, may bool) {
 			last, may = at, j.isPushed && at+m.window*second >= m.now
 		}
 	}
-	return must || may && last > m.archive.horizon, must || may
+	isHeld := may && last > m.archive.horizon
+	return must || isHeld, must || may
 }
 
 // reuse gives a job the id of an earlier one, and perhaps a delay or replace.
@@ -102,7 +105,10 @@ func (r *jobRun) reuse(j *modelJob, sameRequest []*modelJob) {
 // accept applies a pushed item, and returns the status that it must get. One that is scheduled has its id as its key.
 func (r *jobRun) accept(j *modelJob, isDuplicate bool, id queend.ID, partition string) produce.PushStatus {
 	must, may := r.isDuplicate(j.name())
-	if !j.replaces && (must || may && isDuplicate) {
+	if must == may {
+		isDuplicate = must
+	}
+	if isDuplicate && !j.replaces {
 		return produce.PushDuplicate
 	}
 	waits := j.replaces && r.replace(j)
@@ -163,8 +169,8 @@ func (r *jobRun) setTimer() {
 	r.log("timer %s", j.timerKey)
 	item := r.itemOf(j)
 	r.applyTimer(timer.Op{
-		Queue: jobQueue, Key: j.timerKey, TxnID: item.TxnID, Delay: j.due - r.now, Partition: j.pool, Payload: item.Payload,
-		Options: item.Options, Follow: true,
+		Queue: jobQueue, Key: j.timerKey, TxnID: item.TxnID, Delay: j.due - r.now, Partition: j.pool,
+		Payload: item.Payload, Options: item.Options, Follow: true,
 	})
 	if old := r.timerWithKey(j.timerKey); old != nil && old.name() == j.name() {
 		r.dropTimer(old)
@@ -208,7 +214,8 @@ func (r *jobRun) noteFired(j *modelJob, partition string) {
 
 // newSerials returns the jobs of a partition that the model has yet to store.
 func (r *jobRun) newSerials(partition string) (serials []int) {
-	entries := []inspect.FetchEntry{{Queue: jobQueue, Partition: partition, Offset: r.endOf(partition), MaxBytes: 1 << 20}}
+	from := r.endOf(partition)
+	entries := []inspect.FetchEntry{{Queue: jobQueue, Partition: partition, Offset: from, MaxBytes: 1 << 20}}
 	got, err := r.h.b.Query.Fetch(r.h.ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
 	r.must(err)
 	for i := range got[0].Records {

@@ -34,12 +34,13 @@ func (r *jobRun) newJob() *modelJob {
 }
 
 func (r *jobRun) itemOf(j *modelJob) produce.PushItem {
-	item := produce.PushItem{Queue: jobQueue, Partition: j.pool, TxnID: []byte(j.id), Payload: j.payload(), Replace: j.replaces}
-	item.Options.Priority, item.Options.TTLSeconds = j.priority, int32(j.ttl)
+	item := produce.PushItem{Queue: jobQueue, Partition: j.pool, TxnID: []byte(j.id), Payload: j.payload()}
+	item.Replace, item.Options.Priority, item.Options.TTLSeconds = j.replaces, j.priority, int32(j.ttl)
 	if j.due != 0 {
 		item.Delay = &produce.Delay{Micros: j.due - r.now}
 	}
-	r.log("push %s to %s: %+v, %s, replace %t, delay %v", j.id, j.pool, item.Options, item.Payload, j.replaces, item.Delay)
+	r.log("push %s to %s: %+v, %s, replace %t, delay %v",
+		j.id, j.pool, item.Options, item.Payload, j.replaces, item.Delay)
 	return item
 }
 
@@ -50,7 +51,8 @@ func (j *modelJob) payload() []byte {
 // store adds a job to the model, at the end of the partition that the broker has named, if any.
 func (r *jobRun) store(j *modelJob, partition string) {
 	j.partition, j.pushed, j.expires = cmp.Or(partition, j.pool), r.now, math.MaxInt64
-	if j.offset = r.endOf(j.partition); j.ttl != 0 {
+	j.offset = r.endOf(j.partition)
+	if j.ttl != 0 {
 		j.expires = r.now + j.ttl*second
 	}
 	r.log("  stored %v", j)
@@ -105,7 +107,7 @@ func (r *jobRun) replay() {
 	}
 	i := r.IntN(len(r.letters))
 	l := r.letters[i]
-	if r.reuses && r.isContested(l.root().name()) {
+	if r.isContested(l.root().name()) {
 		return
 	}
 	// The group's filter could refuse it otherwise (G5).
@@ -124,7 +126,8 @@ func (r *jobRun) replay() {
 // isTaken reports whether another job has the id of a dead letter, and is unfinished (J11).
 func (m *jobModel) isTaken(l *jobLetter) bool {
 	isOther := func(t *task) bool { return t.root() != l.root() }
-	return len(withName(m.scheduled, l.root().name())) > 0 || slices.ContainsFunc(m.unfinished(l.root().name()), isOther)
+	n := l.root().name()
+	return len(withName(m.scheduled, n)) > 0 || slices.ContainsFunc(m.unfinished(n), isOther)
 }
 
 // noteReplay replaces the i-th dead letter with a new job.

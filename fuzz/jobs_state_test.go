@@ -134,7 +134,8 @@ func (m *jobModel) lifeOf(g *jobGroup, j *modelJob) *life {
 	if t := g.taskOf(j); t != nil {
 		return t.life
 	}
-	return &life{facts: func() facts { return m.factsOf(&task{modelJob: j, group: g, taskState: taskState{done: true}}) }}
+	passed := &task{modelJob: j, group: g, taskState: taskState{done: true}}
+	return &life{facts: func() facts { return m.factsOf(passed) }}
 }
 
 // lives returns those of all jobs of a group that are not scheduled.
@@ -287,7 +288,7 @@ func (r *jobRun) followSweep() {
 
 func (r *jobRun) retry() {
 	j, g := r.someJob(), pick(r.Rand, r.groups...)
-	if j == nil || r.reuses && r.isContested(j.root().name()) {
+	if j == nil || r.isContested(j.root().name()) {
 		return
 	}
 	before, t := r.follow(g, j)
@@ -348,7 +349,8 @@ func (r *jobRun) report() {
 // hasTwin reports whether a lease holds another job that the id of a delivery may mean.
 func (r *jobRun) hasTwin(d jobDelivery) bool {
 	return slices.ContainsFunc(d.group.tasks, func(t *task) bool {
-		return t != d.task && (t.name() == d.name() || t.root().name() == d.root().name()) && r.holds(t, d.under)
+		hasItsID := t.name() == d.name() || t.root().name() == d.root().name()
+		return t != d.task && hasItsID && r.holds(t, d.under)
 	})
 }
 

@@ -123,7 +123,10 @@ func (r *jobRun) run(seed uint64, length int, follows, erasing bool, mislead fun
 	r.archive, r.onlyWorkers = &archive{}, seed%5 == 4
 	s := newSetup(r.Rand)
 	s.Jobs, s.Erases = follows, erasing
-	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0 || r.reuses && seed%5 == 0, seed%20 == 0
+	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0, seed%20 == 0
+	if r.reuses {
+		s.Bucket = seed%5 == 0
+	}
 	return with(s, func(h *harness) (err error) {
 		defer func() {
 			if p := recover(); p != nil {

@@ -122,8 +122,8 @@ func (l *life) redact(until int64) {
 		l.progress = ""
 	}
 	for _, a := range l.attempts {
-		if a.isErased = a.startedAt <= until; a.isErased {
-			a.log = nil
+		if a.startedAt <= until {
+			a.isErased, a.log = true, nil
 		}
 	}
 }
@@ -148,7 +148,9 @@ func (l *life) link(to *life, now int64) {
 // sharesCancel reports whether a cancel of the job at one message also holds for another (J6).
 func (l *life) sharesCancel(other *life) bool {
 	first := cmp.Or(l.first, l)
-	return other != l && (other == first || other.first == first && !other.isOrphan)
+	isLinked := other.first == first && !other.isOrphan
+	isSameJob := other == first || isLinked
+	return other != l && isSameJob
 }
 
 // answer is a state that a look-up may give, with the message that it is about, if any.
@@ -170,7 +172,8 @@ func (a answer) isOver() bool { return a.state == unknown || a.state.Final() }
 func (l *life) answers() (all []answer) {
 	f := l.facts()
 	if l.replay != nil {
-		l.mayBeUnlinked = l.replayedAt <= f.horizon && (l.mayBeUnlinked || l.replay.mayBeForgotten())
+		wasNeedless := l.mayBeUnlinked || l.replay.mayBeForgotten()
+		l.mayBeUnlinked = l.replayedAt <= f.horizon && wasNeedless
 	}
 	switch {
 	case len(f.stages) > 0:
@@ -244,7 +247,7 @@ func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
 	isUnfinished := func(h holder) bool { return !slices.ContainsFunc(h.answers(), answer.isOver) }
 	messages := those(holders, func(h holder) bool { return h.facts().offset != queend.NoOffset })
 	switch {
-	case len(messages) > 0 && (isUnfinished(messages[len(messages)-1]) || isUnfinished(holders[last])):
+	case len(messages) > 0 && slices.ContainsFunc([]holder{messages[len(messages)-1], holders[last]}, isUnfinished):
 		return all
 	case len(timers) > 0:
 		return append(all, timers...)
@@ -255,8 +258,10 @@ func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
 		return all
 	}
 	earlier := those(holders, func(other holder) bool {
-		endsUnnoticed := other.end.at >= h.tookAt && (other.reopened || !isJobQueue)
-		return other != h && (h.tookAt <= h.facts().horizon || endsUnnoticed)
+		isUnnoticed := other.reopened || !isJobQueue
+		endsUnnoticed := other.end.at >= h.tookAt && isUnnoticed
+		mayShow := h.tookAt <= h.facts().horizon || endsUnnoticed
+		return other != h && mayShow
 	})
 	return append(all, named(earlier, nil, isJobQueue)...)
 }
@@ -264,8 +269,8 @@ func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
 // mayBeForgotten reports whether the retention of a job is over, so that at most its dead letter is left.
 func (l *life) mayBeForgotten() bool {
 	f := l.facts()
-	return slices.ContainsFunc(l.answers(), func(a answer) bool { return a.state == unknown }) ||
-		f.filedAs != "" && l.end.at <= f.horizon
+	isOnlyFiled := f.filedAs != "" && l.end.at <= f.horizon
+	return isOnlyFiled || slices.ContainsFunc(l.answers(), func(a answer) bool { return a.state == unknown })
 }
 
 // choose returns the answer that a look-up has given.

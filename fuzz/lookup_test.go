@@ -80,7 +80,7 @@ func (l *life) listedAs(f *facts) []job.State {
 		return []job.State{unknown, f.filedAs}
 	case l.end.isReplayed:
 		return []job.State{unknown}
-	case f.removed && !l.end.hasOwn && f.filedAs == "":
+	case f.removed && !l.end.hasOwn && f.filedAs == "" && !f.isCancelledForAll:
 		return []job.State{unknown}
 	case f.removed && !l.end.hasOwn, l.end.state == failed && f.filedAs == "": // its dead letter may have been deleted
 		return append(l.states(f), unknown)

@@ -77,7 +77,9 @@ func (l groupPartition) complete(s *settled, now int64) {
 			continue
 		}
 		_, givenUp := s.terminal[off]
-		isPassedOver := l.unmatched(off) && !l.holds(off, now) || l.g.conflation && off < l.lastPassed(s.cursor)
+		isFiltered := l.unmatched(off) && !l.holds(off, now)
+		isConflated := l.g.conflation && off < l.lastPassed(s.cursor)
+		isPassedOver := isFiltered || isConflated
 		switch life := l.life(off); {
 		case givenUp:
 			life.finish(now, failed)
@@ -92,7 +94,8 @@ func (l groupPartition) complete(s *settled, now int64) {
 // lastPassed returns the last message that a new cursor passes.
 func (l groupPartition) lastPassed(r *mCursor) int {
 	off := min(r.committed, l.p.end()-1)
-	for off > 0 && (l.excludes(off) || l.g.cursor(l.p).isDone(off)) {
+	wasOpen := func(off int) bool { return !l.excludes(off) && !l.g.cursor(l.p).isDone(off) }
+	for off > 0 && !wasOpen(off) {
 		off--
 	}
 	return off

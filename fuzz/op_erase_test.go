@@ -186,7 +186,9 @@ func (r *jobRun) erase() {
 	timers := those(r.scheduled, isErased)
 	slices.SortFunc(timers, func(a, b *modelJob) int { return cmp.Compare(a.timerKey, b.timerKey) })
 	for _, j := range timers {
-		if r.dropTimer(j); !r.ordered {
+		if r.ordered {
+			r.dropTimer(j)
+		} else {
 			r.cancelTimer(j)
 		}
 	}

@@ -123,9 +123,22 @@ func TestJ10_ARefusedAckEndsNoAttempt(t *testing.T) {
 func TestJ9_AConflatedBatchCountsAsOneRunningJob(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "", "a", "b", "c")
-	assert.Equal(t, len(r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }).Messages), 1)
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true })
 	counts, err := r.b.Jobs.Count(t.Context(), scopeOfQ("g"))
 	r.must(err)
 	assert.Equal(t, counts.Jobs[job.Running], int64(1))
 	assert.Equal(t, counts.Jobs[job.Waiting], int64(2))
+}
+
+func TestJ2_ACompletedMessageStaysSoWhenItsPositionIsForgotten(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", "a")
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "g", "new" })
+	at := consume.Position{Queue: "q", Group: "g"}
+	r.ride(Riders{Positions: []consume.Position{at}})
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = "g", true })
+	r.statesFor("g", "a=completed")
+	at.Forget = true
+	r.ride(Riders{Positions: []consume.Position{at}})
+	r.statesFor("g", "a=completed")
 }

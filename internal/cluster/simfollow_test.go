@@ -99,7 +99,8 @@ func (s *sim) lookUpJob(followed *simFollowedJob) (got job.Job, outcome simOutco
 	var all []job.Job
 	began := s.now
 	outcome = s.request("look a job up", func(ctx context.Context, b *simBroker) (err error) {
-		all, err = b.replica.Jobs.Get(ctx, job.Query{Scope: simFollowedScope, Jobs: []job.Ref{followed.ref}, History: true})
+		query := job.Query{Scope: simFollowedScope, Jobs: []job.Ref{followed.ref}, History: true}
+		all, err = b.replica.Jobs.Get(ctx, query)
 		return err
 	})
 	if outcome == simDone {

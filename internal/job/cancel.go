@@ -151,7 +151,8 @@ func (r *reader) cancelMessages(rec *state.Record, all []status) {
 		if v.State == Waiting || v.State == Retrying {
 			r.takeOut(rec, v.group, p, &annotation)
 		}
-		if off := annotation.At.Offset; off < p.Start && !v.CancelRequested { // it runs on, but its removal has skipped it
+		// A removed job runs on under its lease, but is recorded as skipped.
+		if off := annotation.At.Offset; off < p.Start && !v.CancelRequested {
 			job := p.Cursors.Find(v.group.ID).Standing(off, false, &p.Queue.Options)
 			outcome.For(r.svc.engine, rec, v.group).Add(outcome.CancelledBy(&annotation, p, &job))
 		}

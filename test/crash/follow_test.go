@@ -245,7 +245,8 @@ func (c *checker) checkFollowed() {
 			states = append(states, describeJob(&jobs[i]))
 		}
 		isBehindALease := slices.ContainsFunc(jobs[:i], func(other job.Job) bool {
-			return other.State == job.Running && other.Partition == digitsPartition && other.Partition == jobs[i].Partition
+			isShared := other.Partition == digitsPartition && other.Partition == jobs[i].Partition
+			return isShared && other.State == job.Running
 		})
 		if jobs[i].State == "waiting" && !isBehindALease {
 			waiting = append(waiting, string(jobs[i].Current.ID))

@@ -145,8 +145,22 @@ func (x *positionPlan) move(at cursorKey, group nameInQueue, next queend.Offset)
 // forget does not check that there is a cursor, because an ack or a push in the record may create one.
 func (x *positionPlan) forget(at cursorKey) {
 	if at.partition != 0 && at.group != 0 {
+		x.keepCompleted(at)
 		x.rec.Add(&state.CursorGone{Partition: at.partition, Group: at.group})
 		x.metadata[at], x.cursors[at] = "", nil
+	}
+}
+
+// keepCompleted moves the completed range of a cursor to an entry, because the group may now start after it (J2).
+func (x *positionPlan) keepCompleted(at cursorKey) {
+	g, p := x.svc.state.Groups[at.group], x.svc.state.Partitions.Get(at.partition)
+	cur, planned := x.cursors[at]
+	if !planned && p != nil {
+		cur = p.Cursors.Find(at.group)
+	}
+	if g != nil && cur != nil {
+		w := outcome.For(x.svc.engine, x.rec, g)
+		w.AddRange(outcome.Completed, at.partition, cur.Completed.From, cur.Completed.End)
 	}
 }
 

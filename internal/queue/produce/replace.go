@@ -88,6 +88,7 @@ func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
 // cancel leaves it to a claim to pass the message, because the record may change the cursors of its partition too.
 func (p *PushPlan) cancel(tg *target, at state.Address, txn []byte) {
 	key := state.AnnotationKey{Kind: state.Cancellation, Queue: tg.queue.id, At: at}
-	annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp, TxnID: string(txn), Value: outcome.Replaced}
+	annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp, TxnID: string(txn)}
+	annotation.Value = outcome.Replaced
 	p.rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 }
