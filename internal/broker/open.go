@@ -46,9 +46,7 @@ func open(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 		}
 	}
 	if !cfg.Manual {
-		if err := b.Timers.AddHashes(); err != nil { // or a push could miss a delayed job of an earlier format (J11)
-			b.Engine.Config.Log.Error("timers: reading those of an earlier version failed, and is repeated", "error", err)
-		}
+		b.Timers.AddHashesNow()
 		b.startBackground()
 	}
 	b.Telemetry.BootTime = cfg.Now() - began

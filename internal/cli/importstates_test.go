@@ -210,3 +210,34 @@ func TestATimerThatFollowsAJobStillDoesAfterAnImport(t *testing.T) {
 	to.importLines(from.do("export"))
 	assert.Equal(t, to.call(http.MethodGet, "/timers/q/k", nil, nil)["follow"], true)
 }
+
+func TestAnImportedMessageDoesNotMakeALaterDelayedJobADuplicate(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes dedupWindowSeconds=60")
+	from.run("a", "completed", nil)
+	from.post("/api/v1/timers", members{"operations": []members{{
+		"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "Mg==", "delayMs": 600_000,
+	}}})
+	to.importLines(from.do("export"))
+	to.call(http.MethodPost, "/jobs/q/a/retry", nil, members{})
+	assert.Equal(t, to.drain("g"), "2")
+}
+
+func TestAnIDNamesTheLastOfItsJobsWhicheverPartitionOfThePoolIsImportedFirst(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes priorities=true dedupWindowSeconds=0")
+	ids := []string{"0", "5"}
+	for _, id := range ids {
+		for _, priority := range []int{0, 5} {
+			if id == "5" {
+				priority = 5 - priority
+			}
+			from.push(id, members{"priority": priority})
+			from.attempt("completed", nil)
+		}
+	}
+	to.importLines(from.do("export"))
+	assert.DeepEqual(t, to.describe("g", ids), from.describe("g", ids))
+}

@@ -132,7 +132,9 @@ func (r *reader) exportEntries(at place) (records []Record, next place) {
 	}
 	off, size := from, 0
 	for ; off < min(from+examinedPerHold, outcomePartition.End) && size < maxValueBytes; off++ {
-		if entry := r.At(outcomePartition, off); recordKinds[entry.Kind] != "" && entry.Group == owner.ID {
+		entry := r.At(outcomePartition, off)
+		entry.VoidUnknown()
+		if recordKinds[entry.Kind] != "" && entry.Group == owner.ID {
 			for _, x := range r.recordsOf(owner, &entry) {
 				records, size = append(records, x), size+x.size()
 			}

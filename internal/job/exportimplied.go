@@ -80,8 +80,7 @@ func (r *reader) inferredRanges(g *state.Group, p *state.Partition, end queend.O
 // they may differ.
 func (r *reader) inferredFrom(g *state.Group, p *state.Partition, off queend.Offset) State {
 	s := r.subjectOf(outcome.JobAt(p, off, nil))
-	variesInFormat6 := g.Filter != nil || outcome.HasUnusualRanges(r.State, g)
-	if variesInFormat6 && r.IsFromFormat6(s.pushed) {
+	if g.Filter != nil && r.IsFromFormat6(s.pushed) {
 		return ""
 	}
 	inferred := r.withoutRecord(g, p, s, false)

@@ -137,6 +137,9 @@ func (r *reader) findMessage(
 		other := r.follow(g, s)
 		// Of two messages of one request, the first was cancelled by the second, which replaces it.
 		isNewer := s.pushed > newest.pushed || s.pushed == newest.pushed && (v.State == Cancelled || v.State == "")
+		if order := r.compareOrigins(s.At, newest.At); order != 0 { // an import stores one partition after another
+			isNewer = order > 0
+		}
 		isFirstUnfinished := other.State.unfinished() && !v.State.unfinished()
 		if isFirstUnfinished || isNewer && other.State.unfinished() == v.State.unfinished() {
 			v, newest, found = other, s, true

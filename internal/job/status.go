@@ -140,6 +140,9 @@ var endStates = map[outcome.Kind]State{
 func (r *reader) addEnd(v *status, p *state.Partition) {
 	g, s := v.group, v.subject
 	end := r.Ending(g, s.Job, s.pushed)
+	if end.Kind == outcome.Reopened && end.IsImported() { // only its source could infer the end
+		end.Kind = outcome.Unknown
+	}
 	if end.Kind == outcome.Unknown || end.IsImported() {
 		s, end = r.endOfOriginal(g, s, end)
 	}

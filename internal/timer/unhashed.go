@@ -49,6 +49,14 @@ func (svc *Service) AddHashes() error {
 	return nil
 }
 
+// AddHashesNow is AddHashes for the end of an upgrade, after which a push must find the delayed jobs from before it
+// (J11). A failure is left to the task, which repeats the reads.
+func (svc *Service) AddHashesNow() {
+	if err := svc.AddHashes(); err != nil {
+		svc.engine.Config.Log.Error("timers: reading those of an earlier version failed", "error", err)
+	}
+}
+
 // addHashes keeps timers from firing meanwhile, for the same reason as move. A damaged body has an empty id.
 func (svc *Service) addHashes(read []stored) {
 	svc.firing.Lock()

@@ -130,6 +130,10 @@ type exporter struct {
 	announced        map[string][]client.ImportedGroup // by queue
 	seen             map[string]contents               // of each queue, before it was read
 
+	scheduled map[jobName][]*exportLine // the timers that fire once; see noteNamesake
+
+	options struct{ DedupWindowSeconds int64 } // of the queue that is being written
+
 	timers, keys int
 	ciphertexts  int             // timers whose payload is encrypted
 	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
@@ -249,6 +253,7 @@ func (e *exporter) all(queue string) error {
 	if err != nil {
 		return err
 	}
+	e.indexTimers(timers)
 	names := []string{queue}
 	if queue == "" {
 		names, err = e.queueNames()
@@ -333,6 +338,8 @@ func (e *exporter) queue(name string) error {
 		return err
 	}
 	delete(e.unprotected, name)
+	e.options.DedupWindowSeconds = 0
+	_ = json.Unmarshal(q.Options, &e.options) //nolint:errcheck // another server may have no such number
 	e.seen[name] = contentsOf(&q)
 	v := exportLine{
 		Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options,
@@ -422,6 +429,7 @@ func (e *exporter) partition(queue, name string, f client.Fetched) (err error) {
 			e.messages++
 			at = rec.Offset + 1
 			v := messageLine(queue, name, &rec)
+			e.noteNamesake(&v)
 			if err := e.addGroups(&v, &page); err != nil {
 				return err
 			}

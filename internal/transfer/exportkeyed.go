@@ -13,6 +13,7 @@ import (
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
+	"queend/internal/state"
 	"queend/internal/timer"
 )
 
@@ -87,6 +88,34 @@ func timerLine(t *client.Timer) exportLine {
 		v.Headers, _ = json.Marshal(t.Headers) //nolint:errcheck // a map of strings can always be encoded
 	}
 	return v
+}
+
+// jobName is an id with the queue and the pool or partition in which it names a job.
+type jobName struct{ queue, home, id string }
+
+func jobNameOf(v *exportLine) jobName {
+	return jobName{v.Queue, state.JobHome(cmp.Or(v.Partition, state.DefaultPartition)), v.TransactionID}
+}
+
+func (e *exporter) indexTimers(timers []exportLine) {
+	e.scheduled = map[jobName][]*exportLine{}
+	for i := range timers {
+		if t := &timers[i]; t.Cron == "" && !t.Follow {
+			e.scheduled[jobNameOf(t)] = append(e.scheduled[jobNameOf(t)], t)
+		}
+	}
+}
+
+// noteNamesake makes the timers with the id of a message follow it, if they are due after its dedup window. That window
+// begins anew with an import, and would drop their jobs. Any later message with the id, such as their own, prevents it.
+func (e *exporter) noteNamesake(message *exportLine) {
+	name, window := jobNameOf(message), e.options.DedupWindowSeconds*state.Second
+	if timers := e.scheduled[name]; len(timers) > 0 {
+		e.scheduled[name] = slices.DeleteFunc(timers, func(t *exportLine) bool {
+			t.Follow = window > 0 && microsOf(message.Time)+window < microsOf(t.DeliverAt)
+			return !t.Follow
+		})
+	}
 }
 
 // writeTimers writes the lines of readTimers.

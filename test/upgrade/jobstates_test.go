@@ -279,6 +279,11 @@ func TestJ2_AnExportOfAReleaseSaysLessThanOneAfterItsUpgrade(t *testing.T) {
 	c := newClient(t, n.Broker)
 	samples := storeJobSamples(c, "old")
 	c.runJob("old", "completed", nil)
+	c.push("imported", "untold")
+	cursors := []object{{"partition": "Default", "next": 1}}
+	c.must("POST /internal/import", object{"queue": "imported", "groups": []object{{"name": "g", "cursors": cursors}}}, nil)
+	untold := func(c *client) { (&jobSample{c: c, queue: "imported"}).want("untold=done") }
+	untold(c)
 	const kept = "result=completed:7 dead=failed retried=completed:8 cancelled=cancelled never=cancelled " +
 		"notForUs=cancelled later=scheduled waiting=waiting "
 	check := func(to *client, states string) {
@@ -291,4 +296,5 @@ func TestJ2_AnExportOfAReleaseSaysLessThanOneAfterItsUpgrade(t *testing.T) {
 	to := transferJobs(t, current, n.Broker)
 	check(to, "skipped=skipped plain=completed")
 	to.wantJobs("old=completed")
+	untold(to)
 }

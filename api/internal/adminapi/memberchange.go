@@ -125,7 +125,13 @@ var _ = addChange("POST /api/v1/system/raft/membership/upgrade", "cluster.upgrad
 
 func upgradeCluster(r *httpx.Request, _ *struct{}, invalid error) {
 	details := map[string]any{"clusterVersion": cluster.MaxVersion}
-	changeCluster(r, invalid, details, func(ctx context.Context, n httpx.Node) error { return n.Upgrade(ctx) })
+	changeCluster(r, invalid, details, func(ctx context.Context, n httpx.Node) error {
+		err := n.Upgrade(ctx)
+		if b := r.Server.Serving(); b != nil && err == nil {
+			b.Timers.AddHashesNow()
+		}
+		return err
+	})
 }
 
 // changeCluster makes a change unless the request is invalid, and responds. It records details in

@@ -15,6 +15,14 @@ import (
 // Every other end of its messages is later.
 const Implied = 1
 
+// VoidUnknown turns a decoded range of the kind Unknown from format 6 into one that only voids an Implied end. Format 6
+// would otherwise imply that its messages have completed.
+func (x *Entry) VoidUnknown() {
+	if x.Kind == Unknown && x.version == format6Entry && x.End != 0 {
+		x.Kind, x.Time = Reopened, 365*state.Day // after Implied and before any real end, by the clock of every broker
+	}
+}
+
 // IsImported reports whether a decoded entry comes from another broker.
 func (x *Entry) IsImported() bool { return x.Time < x.StoredAt }
 
