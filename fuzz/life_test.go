@@ -77,6 +77,7 @@ type facts struct {
 	offset      queend.Offset
 	pushed      int64
 	registered  int64 // when its group was
+	oldUntil    int64 // the retention of the ends until then is over
 	cancelledAt int64
 	lease       queend.ID   // that holds it
 	stages      []job.State // if it is pending
@@ -212,7 +213,8 @@ func (l *life) states(f *facts) []job.State {
 	}
 	end := cmp.Or(l.end, ending{state: skipped, at: max(f.pushed, f.registered)}) // by its start, or a reservation
 	isNameless := f.removed && !end.hasOwn && f.pushed <= f.idHorizon
-	if end.at <= f.horizon || isNameless {
+	isOverdue := l.end.state == "" && end.at <= f.oldUntil // it has no record that could outlast its retention
+	if end.at <= f.horizon || isNameless || isOverdue {
 		return []job.State{end.state, cmp.Or(f.filedAs, unknown)}
 	}
 	return []job.State{end.state}

@@ -29,7 +29,8 @@ func (l groupPartition) facts(msg *mMsg) facts {
 	f := facts{
 		archive: *q.archive, partition: l.p.name, offset: offset(off), pushed: msg.time, registered: l.g.registered,
 		cancelledAt: l.cancelledAt(off), hasExpired: msg.expiry() <= now,
-		removed: off < l.p.start || q.parts[l.p.name] != l.p, isCancelledForAll: msg.isCancelledForAll,
+		oldUntil: now - retentionOf(q.opts.ResultRetentionSeconds) + millisecond,
+		removed:  off < l.p.start || q.parts[l.p.name] != l.p, isCancelledForAll: msg.isCancelledForAll,
 	}
 	for _, x := range q.m.deadLetters {
 		if x.msg == msg && x.group == l.g.name {
