@@ -66,6 +66,19 @@ func TestAnIDNamesOneJob(t *testing.T) {
 	})
 }
 
+// With these seeds, an id once led to an earlier job: beside an offloaded one, beside a cancelled one of the same
+// request, and once the name of a replay had expired.
+func TestAnIDLeadsToItsLastJob(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{320, 334, 531, 640} {
+		r := &jobRun{}
+		r.reuses = true
+		if err := r.run(seed, 75, true, erases(seed), func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // With this seed, a look-up once read the time of a removed job from a later cold run, and took that for damaged.
 func TestALookUpOfARemovedJobLosesNoObject(t *testing.T) {
 	t.Parallel()

@@ -60,21 +60,22 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	wanted := outcome.Job{Home: state.JobHome(name), ID: ref.ID}
 	homes := r.homes(name, ref.ID)
 	v, s, found := r.findMessage(g, homes, wanted, false)
+	if !found && r.Ready {
+		v, s, found = r.findMessage(g, homes, wanted, true)
+	}
 	if !r.Ready || v.State.unfinished() {
 		return v
 	}
-	if last, isLater := r.laterJob(g, homes, wanted, s.pushed); isLater && (!found || last != s.At) {
+	last, isLater := r.laterJob(g, homes, wanted, s.pushed)
+	if isSame := found && last == s.At; isLater && !isSame {
 		wanted.At = last
-		v, found = r.follow(g, r.subjectOf(wanted)), true
+		v = r.follow(g, r.subjectOf(wanted))
 	}
 	if !r.Ready || v.State.unfinished() {
 		return v
 	}
 	if timers := r.timersOf(wanted); len(timers) > 0 {
 		return r.statusOfTimer(g, &timers[0])
-	}
-	if !found && r.Ready {
-		v, _, _ = r.findMessage(g, homes, wanted, true)
 	}
 	if v.State == "" {
 		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
@@ -94,12 +95,20 @@ func (r *reader) laterJob(
 	if pushed != 0 && last.Kind == outcome.Named { // which tells when a job has ended, not when it took the id
 		last = outcome.Entry{}
 	}
-	if last.Kind == 0 && r.IsFromFormat6(pushed) {
-		if last = r.NewestByID(g, wanted.Home, wanted.ID); pushed != 0 && last.At != outcome.Nowhere {
-			last = outcome.Entry{}
+	if last.Kind == 0 || last.Kind == outcome.Named { // the link of a replay outlasts the name that came with it
+		x := r.NewestByID(g, wanted.Home, wanted.ID)
+		isLink := x.Kind == outcome.Replayed
+		followsNamed := isLink && x.To.At.Partition == last.At.Partition && x.To.At.Offset > last.At.Offset
+		takesID := isLink || pushed == 0 || x.At == outcome.Nowhere
+		isAllThatIsLeft := last.Kind == 0 && takesID
+		if followsNamed || isAllThatIsLeft {
+			last = x
 		}
 	}
-	taken := max(last.Time, last.StoredAt)                                   // an import stores a name after the messages and the dead letters
+	taken := last.Time
+	if last.Kind != outcome.Replayed { // which is stored again while its job needs it
+		taken = max(taken, last.StoredAt) // an import stores a name after the messages and the dead letters
+	}
 	isTakenOver := last.Kind == outcome.Renamed || last.Kind == outcome.Held // although an earlier job may fail later
 	for i := 0; i < len(homes) && pushed == 0 && !isTakenOver; i++ {
 		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
@@ -136,12 +145,16 @@ func (r *reader) findMessage(
 		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
 		other := r.follow(g, s)
 		// Of two messages of one request, the first was cancelled by the second, which replaces it.
-		isNewer := s.pushed > newest.pushed || s.pushed == newest.pushed && (v.State == Cancelled || v.State == "")
+		cancel, _ := r.State.CancelOf(p, g, m.Offset)
+		mayBeReplaced := v.State == Cancelled || v.State == ""
+		isSecond := s.pushed == newest.pushed && cancel.Time != s.pushed && mayBeReplaced
+		isNewer := s.pushed > newest.pushed || isSecond || !found
 		if order := r.compareOrigins(s.At, newest.At); order != 0 { // an import stores one partition after another
 			isNewer = order > 0
 		}
 		isFirstUnfinished := other.State.unfinished() && !v.State.unfinished()
-		if isFirstUnfinished || isNewer && other.State.unfinished() == v.State.unfinished() {
+		isNewerOfAKind := isNewer && other.State.unfinished() == v.State.unfinished()
+		if isFirstUnfinished || isNewerOfAKind {
 			v, newest, found = other, s, true
 		}
 	}

@@ -28,7 +28,7 @@ func AttemptOf(kind Kind, p *state.Partition, off queend.Offset, job *state.JobS
 	return x
 }
 
-// addInterrupted adds the last delivery of a message that is passed by other means than an ack, unless one has ended it.
+// addInterrupted adds the last delivery of a message that is being passed, unless an ack has ended that delivery.
 func (w Writer) addInterrupted(p *state.Partition, cur *state.Cursor, off queend.Offset) {
 	job := cur.Standing(off, off <= cur.Committed+1, &p.Queue.Options)
 	if job.Unacked && KeepsAttempts(w.engine, p.Queue) {
