@@ -101,13 +101,14 @@ func (s jobScript) describe(group string, ids []string) (all []string) {
 	}
 	for _, state := range strings.Fields("waiting completed failed cancelled skipped done") {
 		var listed []string
-		for _, job := range s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {state}}, nil)["jobs"].([]any) {
+		page := s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {state}}, nil)
+		for _, job := range page["jobs"].([]any) {
 			listed = append(listed, job.(members)["id"].(string))
 		}
 		slices.Sort(listed)
 		all = append(all, fmt.Sprint(state, listed))
 	}
-	counts := s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {"done"}, "counts": {"true"}}, nil)
+	counts := s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "counts": {"true"}}, nil)
 	return append(all, fmt.Sprint(counts["counts"]))
 }
 
@@ -205,7 +206,8 @@ func TestATimerThatFollowsAJobStillDoesAfterAnImport(t *testing.T) {
 	t.Parallel()
 	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
 	from.post("/api/v1/timers", members{"operations": []members{{
-		"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "MQ==", "delayMs": 600_000, "follow": true,
+		"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "MQ==", "delayMs": 600_000,
+		"follow": true,
 	}}})
 	to.importLines(from.do("export"))
 	assert.Equal(t, to.call(http.MethodGet, "/timers/q/k", nil, nil)["follow"], true)

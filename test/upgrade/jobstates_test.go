@@ -281,7 +281,8 @@ func TestJ2_AnExportOfAReleaseSaysLessThanOneAfterItsUpgrade(t *testing.T) {
 	c.runJob("old", "completed", nil)
 	c.push("imported", "untold")
 	cursors := []object{{"partition": "Default", "next": 1}}
-	c.must("POST /internal/import", object{"queue": "imported", "groups": []object{{"name": "g", "cursors": cursors}}}, nil)
+	groups := []object{{"name": "g", "cursors": cursors}}
+	c.must("POST /internal/import", object{"queue": "imported", "groups": groups}, nil)
 	untold := func(c *client) { (&jobSample{c: c, queue: "imported"}).want("untold=done") }
 	untold(c)
 	const kept = "result=completed:7 dead=failed retried=completed:8 cancelled=cancelled never=cancelled " +
