@@ -243,3 +243,16 @@ func TestAnIDNamesTheLastOfItsJobsWhicheverPartitionOfThePoolIsImportedFirst(t *
 	to.importLines(from.do("export"))
 	assert.DeepEqual(t, to.describe("g", ids), from.describe("g", ids))
 }
+
+func TestARestoredJobDoesNotTakeItsIDBackFromALaterOne(t *testing.T) {
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
+	s := jobScript{u.testBroker}
+	u.do("queue configure q -create -jobs -yes dedupWindowSeconds=0")
+	s.run("a", "completed", members{"result": 1})
+	s.run("b", "completed", members{"result": 1})
+	u.do("queue purge q -yes")
+	s.run("a", "completed", members{"result": 2})
+	s.push("b", nil)
+	u.restoreAll()
+	assert.Equal(t, s.jobsFor("g", "a b"), "a=completed:2 b=waiting")
+}

@@ -71,6 +71,9 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 		wanted.At = last
 		v = r.follow(g, r.subjectOf(wanted))
 	}
+	if later, has := r.successorOf(homes, s); has && v.subject.At != outcome.Nowhere && !v.State.unfinished() {
+		v = r.follow(g, later)
+	}
 	if !r.Ready || v.State.unfinished() {
 		return v
 	}

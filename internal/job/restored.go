@@ -61,6 +61,32 @@ func (r *reader) restoredCopy(job outcome.Job) outcome.Job {
 	return job
 }
 
+// successorOf returns the job that had taken the id of a restored message before that came back. A purge removes the
+// oldest messages, so any that is retained and was not restored is later.
+func (r *reader) successorOf(homes []*state.Partition, s subject) (later subject, found bool) {
+	if r.queue == nil || len(r.Originals(r.queue, s.Job)) == 0 {
+		return later, false
+	}
+	for _, p := range homes {
+		for first, last := max(p.LocalIDs(), p.Start), p.End-1; first <= last; {
+			m, ready := r.Lookup.FindLast(p, s.ID, r.Now, first, last)
+			if !r.Needs(ready) || !m.Found {
+				break
+			}
+			other := r.subjectOf(outcome.JobAt(p, m.Offset, s.ID))
+			last = m.Offset - 1
+			if len(r.Originals(r.queue, other.Job)) > 0 {
+				continue
+			}
+			if other.pushed > later.pushed {
+				later, found = other, true
+			}
+			break
+		}
+	}
+	return later, found
+}
+
 // originOf returns the id that a retained message had when it was first pushed, or zero if that is its own.
 func (r *reader) originOf(at state.Address) queend.ID {
 	m, _ := r.message(r.State.Partitions.Peek(at.Partition), at.Offset)
