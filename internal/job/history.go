@@ -157,7 +157,8 @@ func (r *reader) log(held *heldJob, lines []string) (stored int, err error) {
 		return 0, err
 	}
 	var refusal string
-	if entry.Value, _, refusal = r.svc.producer.ProtectValue(p.Queue.Options.EncryptionEnabled, plain, nil); refusal != "" {
+	entry.Value, _, refusal = r.svc.producer.ProtectValue(p.Queue.Options.EncryptionEnabled, plain, nil)
+	if refusal != "" {
 		return 0, conflict("%s", refusal)
 	}
 	rec := e.Begin()

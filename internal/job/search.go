@@ -24,7 +24,8 @@ const (
 	listedHomes = 10
 )
 
-var errSearchLimit = badRequest("a request searches at most %d partitions for its jobs; name the partition", MaxSearched)
+var errSearchLimit = badRequest("a request searches at most %d partitions for its jobs; name the partition",
+	MaxSearched)
 
 // planJob is plan for a step that looks a job up. If the default partition does not have it and the request has named
 // none, it sets the one that does in ref, and plans again.
@@ -96,7 +97,7 @@ func (r *reader) searchPartitions(
 		return 0, nil
 	}
 	walk := r.queue.WalkFrom(from)
-	some := walk.Next(searchStep)
+	some, links := walk.Next(searchStep), outcome.LinkPartitions(r.State, r.queue)
 	for p := range r.State.Partitions.Views(slices.Values(some)) {
 		home := state.JobHome(p.Name)
 		if home == state.DefaultPartition {
@@ -108,7 +109,8 @@ func (r *reader) searchPartitions(
 		}
 		m, ready := r.Lookup.FindLast(p, id, r.Now, from, p.End-1)
 		letters, loaded := r.svc.deadLetters.At(r.Lookup, p, id)
-		if r.Needs(ready && loaded) && (m.Found || len(letters) > 0) {
+		_, wasReplayed := r.FindReplay(links, home, id)
+		if hasID := m.Found || len(letters) > 0 || wasReplayed; r.Needs(ready && loaded) && hasID {
 			homes[home] = true
 		}
 	}

@@ -194,7 +194,8 @@ func decodeJob(d *codec.Decoder) Job { return Job{d.Text(), []byte(d.Text()), de
 // Decode reads a message of an outcome partition. The entry aliases it.
 func Decode(m *segment.Message) (x Entry, err error) {
 	d := codec.Decoder{Buf: m.Payload}
-	if x.version = d.Byte(); d.Err == nil && x.version != format6Entry && x.version != format7Entry {
+	x.version = d.Byte()
+	if d.Err == nil && x.version != format6Entry && x.version != format7Entry {
 		d.Fail("unknown version of the outcome of a job")
 	}
 	x.Kind, x.Group, x.At, x.End = Kind(d.Byte()), queend.GroupID(d.Uint()), decodeAddress(&d), d.Offset()

@@ -53,7 +53,8 @@ func Finish(e *engine.Engine, rec *state.Record, s *Step) {
 func (s *Step) extendsCompleted(e *engine.Engine) bool {
 	before, p := s.Before, s.Partition
 	adjoins := s.Cursor != nil && before.Completed.End != 0 && before.Completed.End == before.Committed+1
-	return adjoins && s.Kind == Completed && len(s.Own)+len(s.Unmatched) == 0 && s.Cursor.Committed >= before.Committed &&
+	return adjoins && s.Kind == Completed && len(s.Own)+len(s.Unmatched) == 0 &&
+		s.Cursor.Committed >= before.Committed &&
 		before.Committed+1 >= p.Start && before.Marks() == nil && s.Cursor.Marks() == nil && !s.Group.Conflation &&
 		!p.Queue.Options.Parallel && len(p.Reservations()) == 0 && !e.State.HasCancels(p)
 }
@@ -154,10 +155,12 @@ const (
 func (f *finisher) cancel(annotation *state.JobAnnotation) bool {
 	off := annotation.At.Offset
 	job := f.standing(off)
-	if f.isOwn(off) || f.Kind == Completed && job.Leased(f.w.rec.Timestamp) {
+	isInTime := f.Kind == Completed && job.Leased(f.w.rec.Timestamp)
+	if f.isOwn(off) || isInTime {
 		return false
 	}
-	if f.cancelledBytes += cancelBytes + len(annotation.TxnID); f.w.rec.Size()+f.cancelledBytes > maxCancelBytes {
+	f.cancelledBytes += cancelBytes + len(annotation.TxnID)
+	if f.w.rec.Size()+f.cancelledBytes > maxCancelBytes {
 		f.end(Cancelled, off, off+1)
 	} else {
 		f.cancelled = append(f.cancelled, CancelledBy(annotation, f.Partition, &job))
