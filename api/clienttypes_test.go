@@ -20,12 +20,11 @@ import (
 )
 
 // clientSchemas has the types that package client declares itself, because they differ from those of the broker: they
-// have the fields that a caller sets, serve several routes, or also read Queen's responses. Each is listed under the
-// schema that it is encoded as or decoded from, and the types of its fields are compared with those of the members.
+// have private state or methods, serve several routes, are what a command prints, or are plain where the broker's
+// validate. Each is listed under the schema that it is encoded as or decoded from, and the types of its fields are
+// compared with those of the members.
 var clientSchemas = map[string]any{
-	"AckBody":           client.Ack{},
 	"BulkReplayBody":    client.BulkReplay{},
-	"ConfigureAnswer":   client.Configured{},
 	"DeadLettersAnswer": client.DeadLetters{},
 	"EphemeralAck":      client.EphemeralAck{},
 	"EphemeralDepth":    client.EphemeralDepth{},
@@ -34,12 +33,9 @@ var clientSchemas = map[string]any{
 	"FlowKeys":          client.FlowKeyPage{},
 	"FlowPolicy":        client.FlowPolicy{},
 	"FlowStatus":        client.Flow{},
-	"GroupQueue":        client.GroupOnQueue{},
-	"GroupRow":          client.Group{},
 	"ImportBody":        client.Import{},
 	"JobPage":           client.JobPage{},
 	"KvAnswer":          client.PreconditionError{},
-	"KvListing":         client.KVQuery{},
 	"KvOperation":       client.KVOp{},
 	"KvPage":            client.KVPage{},
 	"KvResult":          client.KVResult{},
@@ -51,20 +47,16 @@ var clientSchemas = map[string]any{
 	"PopAnswer":         client.Claimed{},
 	"PositionOperation": client.GroupPosition{},
 	"PushedItem":        client.Item{},
-	"QueueDetailPage":   client.QueueDetail{},
-	"QueueRow":          client.Queue{},
 	"ReplayBody":        client.SingleReplay{},
-	"SkipRequest":       client.Skip{},
-	"TimerOperation":    client.TimerOp{},
 	"TimerPage":         client.TimerPage{},
 	"TimerResult":       client.TimerResult{},
 	"TxnResult":         client.Transacted{},
 }
 
-// notJSON lists the structs of package client that never pass through encoding/json as they are.
+// notJSON lists the structs of package client that are never a body or a response. FailureNotice is a payload.
 const notJSON = `AuditQuery BacklogQuery Client Committed Config ConsumeOptions Error Health Lock PartitionQuery Pop
-	EphemeralPop FlowKeyQuery JobQuery JobRef QueueConfig QueueErase QueuePurge Search Seek Subscription TimerQuery
-	Task TaskHandler TimerSelection Transaction WorkQuery`
+	EphemeralPop FailureNotice FlowKeyQuery JobQuery JobRef QueueConfig QueueErase QueuePurge Search Seek Skip
+	Subscription Task TaskHandler TimerOp TimerQuery TimerSelection Transaction WorkQuery`
 
 // clientFields collects the members of client types, and whether some schema of the type has each of them. A type
 // may serve several routes, and then has the members of all.

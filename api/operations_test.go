@@ -68,6 +68,7 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 	if len(parameters) > 0 {
 		out["parameters"] = parameters
 	}
+	s.byHand = o.body != nil
 	if o.body == nil && reflect.TypeOf(r.Body) != reflect.TypeFor[struct{}]() {
 		o.body = r.Body
 	}

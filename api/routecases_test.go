@@ -58,14 +58,15 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/ack": {
 		level: "RW", scope: refusesOther, body: `{` + ackOfTeam + `}`, unaudited: "traffic",
-		doc: operation{id: "ack", body: ackBody{}, ok: []wire.AckAnswer{}},
+		doc: operation{id: "ack", body: wire.AckBody{}, ok: []wire.AckAnswer{}},
 	},
 	"POST /api/v1/ack/batch": {
 		level: "RW", scope: refusesOther, body: `{"consumerGroup":"g","acknowledgments":[{},{` + ackOfTeam + `}]}`,
 		unaudited: "traffic", doc: operation{id: "ackBatch", body: ackBatchBody{}, ok: []wire.AckAnswer{}},
 	},
 	"POST /api/v1/lease/:leaseId/extend": {
-		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "extendLease", ok: extendAnswer{}},
+		level: "RW", scope: refusesOther, unaudited: "traffic",
+		doc: operation{id: "extendLease", ok: wire.ExtendAnswer{}},
 	},
 	"DELETE /api/v1/lease/:leaseId": {
 		level: "RW", scope: refusesOther, unaudited: "traffic",
@@ -78,7 +79,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/configure": {
 		level: "RW", scope: refusesOther, body: `{"queue":":queue","mode":"merge"}`,
-		doc: operation{id: "configure", body: configureRequest{}, ok: configureAnswer{}},
+		doc: operation{id: "configure", body: wire.ConfigureRequest{}, ok: wire.ConfigureAnswer{}},
 	},
 	"GET /health": {
 		level: "PUB", scope: allowsAll,
@@ -109,7 +110,7 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: hidesOther, doc: operation{id: "busyPartitions"},
 	},
 	"GET /api/v1/resources/queues/:queue": {
-		level: "RO", scope: refusesOther, doc: operation{id: "queueDetail", ok: queueDetailPage{}},
+		level: "RO", scope: refusesOther, doc: operation{id: "queueDetail", ok: wire.QueueDetailPage{}},
 	},
 	"GET /api/v1/resources/queues/:queue/depth": {
 		level: "RO", scope: refusesOther, doc: operation{id: "queueDepth", ok: depthAnswer{}},
@@ -142,7 +143,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/messages/:pid/:txn/retry": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: adminapi.NoDeadLetter{}},
+		doc: operation{id: "retryMessage", ok: wire.ReplayAnswer{}, also: map[int]any{404: adminapi.NoDeadLetter{}},
 			failed: replayRefusal{}},
 	},
 	"GET /api/v1/dlq": {
@@ -161,11 +162,11 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/dlq/:id/replay": {
 		level: "RW", scope: refusesOther, body: `{"queue":"mine.q"}`,
-		doc: operation{id: "replayLetter", ok: replayAnswer{}, also: map[int]any{404: adminapi.GoneDeadLetter{}},
+		doc: operation{id: "replayLetter", ok: wire.ReplayAnswer{}, also: map[int]any{404: adminapi.GoneDeadLetter{}},
 			failed: replayRefusal{}},
 	},
 	"GET /api/v1/consumer-groups": {
-		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroups", ok: []adminapi.GroupRow{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroups", ok: []wire.GroupRow{}},
 	},
 	"GET /api/v1/consumer-groups/lagging": {
 		level: "RO", scope: hidesOther, query: "minLagSeconds=0", doc: operation{id: "lagging", ok: []lagRow{}},
@@ -278,11 +279,11 @@ var routeCases = map[string]routeCase{
 		doc: operation{id: "deleteKey", body: kvCondition{}, loose: true, ok: kvSingleAnswer{}},
 	},
 	"GET /api/v1/resources/kv/namespaces": {
-		level: "RO", scope: hidesOther, doc: operation{id: "kvNamespaces", ok: kvNamespaces{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "kvNamespaces", ok: wire.KVNamespaces{}},
 	},
 	"POST /api/v1/resources/kv/list": {
 		level: "RO", scope: refusesOther, body: `{"namespace":":queue"}`, unaudited: "only reads",
-		doc: operation{id: "listKeys", body: kvListing{}, ok: kvPage{}},
+		doc: operation{id: "listKeys", body: wire.KVListing{}, ok: kvPage{}},
 	},
 	"POST /api/v1/locks": {
 		level: "RW", scope: refusesOther, body: `[{"op":"acquire","name":":queue","ttlSeconds":9}]`,

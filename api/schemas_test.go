@@ -22,6 +22,7 @@ type schemas struct {
 	components map[string]any
 	types      map[string]reflect.Type // of components
 	inRequest  bool                    // the body of a request is being described
+	byHand     bool                    // its handler reads it without httpx.Decode
 }
 
 // of returns the schema of a type as encoding/json marshals it.
@@ -36,8 +37,8 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{"type": "string"} // a date alone is one too
 	case reflect.TypeFor[wire.Rounded]():
 		return map[string]any{"type": "number"}
-	case reflect.TypeFor[adminapi.Options](), reflect.TypeFor[someOptions]():
-		return s.options(t == reflect.TypeFor[adminapi.Options]())
+	case reflect.TypeFor[allOptions](), reflect.TypeFor[someOptions]():
+		return s.options(t == reflect.TypeFor[allOptions]())
 	case reflect.TypeFor[anything](), reflect.TypeFor[any]():
 		return map[string]any{"nullable": true}
 	}
@@ -79,6 +80,8 @@ var publishedNames = map[string]string{
 	"DeadLetterDeleted":               "LetterDeleted",
 	"DeadLettersPurged":               "LettersPurged",
 	"GoneDeadLetter":                  "GoneLetter",
+	"KVListing":                       "KvListing",
+	"KVNamespaces":                    "KvNamespaces",
 	"SystemUsage":                     "SystemFigures",
 	"Distribution":                    "Spread",
 	"ByOperationqueendapiwireRounded": "ByOperationqueendapitwo",
@@ -118,7 +121,7 @@ func (s *schemas) fields(t reflect.Type) map[string]any {
 		switch shown := f.Tag.Get("schema"); {
 		case shown == "-":
 			continue
-		case s.inRequest && isDecoded(t):
+		case s.inRequest && isDecoded(t), s.inRequest && isShared(t, f):
 			f.Type = s.sentAs(f, optional)
 		case shown != "" && isShared(t, f):
 			f.Type = s.shownAs(f)

@@ -73,5 +73,8 @@ func optionSchema(o state.Option, resp bool) map[string]any {
 	return schema
 }
 
+// allOptions are the options of a queue in a response.
+type allOptions struct{}
+
 // someOptions are options of a queue, each of which may be left out or null.
 type someOptions struct{}

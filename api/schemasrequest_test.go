@@ -31,7 +31,8 @@ func isShared(t reflect.Type, f reflect.StructField) bool {
 var schemaTypes = map[string]any{
 	"any": anything{}, "boolean": false, "headers": object{}, "integer": 0, "integer or null": new(int64),
 	"number": 0.0, "string": "", "string or null": new(string), "strings": []string{}, "time": moment{},
-	"time or null": &moment{}, "uuid": queend.ID{},
+	"time or null": &moment{}, "uuid": queend.ID{}, "uuid or null": &queend.ID{},
+	"options": allOptions{}, "some options": someOptions{},
 }
 
 // shownAs returns the type that the tag schema of a field stands for.
@@ -43,14 +44,16 @@ func (s *schemas) shownAs(f reflect.StructField) reflect.Type {
 	return reflect.TypeOf(schemaTypes[name])
 }
 
-// sentAs returns the type that describes a field of a struct that httpx decodes. A pointer there only tells the
-// handler whether the member was sent. The member may be null if it is optional and null counts as absent.
+// sentAs returns the type that describes a field of a request. A pointer there only tells whether the member is
+// sent. The member may be null if it is optional and null counts as absent.
 func (s *schemas) sentAs(f reflect.StructField, optional bool) reflect.Type {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	s.mustDecode(f, t)
+	if !s.byHand {
+		s.mustDecode(f, t)
+	}
 	if f.Tag.Get("schema") != "" {
 		t = s.shownAs(f)
 	}
@@ -63,7 +66,7 @@ func (s *schemas) sentAs(f reflect.StructField, optional bool) reflect.Type {
 // mustDecode checks what the compiler cannot: that the decoder knows the type and the tags of a field.
 func (s *schemas) mustDecode(f reflect.StructField, t reflect.Type) {
 	switch reflect.New(t).Interface().(type) {
-	case *string, *bool, *int64, *json.RawMessage, *jsonscan.Value, *wire.Instant, httpx.Decoder:
+	case *string, *bool, *int64, *json.RawMessage, *jsonscan.Value, *wire.Instant, *wire.ExactInstant, httpx.Decoder:
 	default:
 		s.t.Errorf("%s: httpx cannot decode a %v", f.Name, t)
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"queend"
 	"queend/api/internal/data"
+	"queend/api/wire"
 )
 
 type pushedItem struct {
@@ -22,19 +23,9 @@ type pushedItem struct {
 
 // txnItem is a message in a transaction. Without a payload it is {}.
 type txnItem struct {
-	Queue       string      `json:"queue"`
-	Payload     anything    `json:"payload,omitempty"`
-	Data        anything    `json:"data,omitempty"`
-	Partition   *string     `json:"partition,omitempty"`
-	Transaction *string     `json:"transactionId,omitempty"`
-	Trace       anything    `json:"traceId,omitempty"`
-	Headers     *object     `json:"headers,omitempty"`
-	Priority    anything    `json:"priority,omitempty"` // a queue without priorities ignores any value
-	TTL         *int64      `json:"ttlSeconds,omitempty"`
-	DelayMS     *float64    `json:"delayMs,omitempty"`
-	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
-	Preset      *string     `json:"preset,omitempty" enum:"jobs"`
-	Replace     *bool       `json:"replace,omitempty"`
+	pushedItem
+	Payload anything `json:"payload,omitempty"`
+	Data    anything `json:"data,omitempty"`
 }
 
 type pushBody struct {
@@ -94,42 +85,15 @@ type popRefusal struct {
 	Messages []poppedMessage `json:"messages,omitempty"`
 }
 
+// ackItem is an ack in a batch, which has one group for all.
 type ackItem struct {
-	Transaction string   `json:"transactionId"`
-	PartitionID string   `json:"partitionId"`
-	Lease       *string  `json:"leaseId,omitempty"`
-	Status      *string  `json:"status,omitempty"`
-	Error       *string  `json:"error,omitempty"`
-	DelayMS     *int64   `json:"delayMs,omitempty"`
-	RetryLimit  *int64   `json:"retryLimit,omitempty"`
-	Result      anything `json:"result,omitempty"`
-}
-
-type ackBody struct {
-	ackItem
-	Group *string `json:"consumerGroup,omitempty"`
+	wire.AckBody
+	Group struct{} `json:"-" schema:"-"`
 }
 
 type ackBatchBody struct {
 	Group *string   `json:"consumerGroup,omitempty"`
 	Acks  []ackItem `json:"acknowledgments"`
-}
-
-type extendAnswer struct {
-	Lease    string  `json:"leaseId"`
-	Success  bool    `json:"success"`
-	Renewed  int     `json:"renewed"`
-	New      *moment `json:"newExpiresAt"`
-	Expires  *moment `json:"expiresAt"`
-	Expires2 *moment `json:"lease_expires_at"`
-
-	Lost      []string              `json:"lostPartitionIds,omitempty"`
-	Cancelled []cancelledUnderLease `json:"cancelled,omitempty"`
-}
-
-type cancelledUnderLease struct {
-	TxnID     string    `json:"transactionId"`
-	Partition queend.ID `json:"partitionId"`
 }
 
 // txnOperation is an ack, or a push of items or of one item inline.
@@ -160,7 +124,7 @@ type txnBody struct {
 	Operations  []txnOperation            `json:"operations,omitempty"`
 	Required    *[]string                 `json:"requiredLeases,omitempty"`
 	KV          *[]kvOperation            `json:"kv,omitempty"`
-	Timers      *[]timerOperation         `json:"timers,omitempty"`
+	Timers      *[]wire.TimerOperation    `json:"timers,omitempty"`
 	Positions   *[]data.PositionOperation `json:"positions,omitempty"`
 	OnDuplicate *string                   `json:"onDuplicate,omitempty" enum:"rollback drop"`
 }

@@ -23,13 +23,6 @@ type kvWrite struct {
 	kvCondition
 }
 
-type kvRange struct {
-	Prefix   *string `json:"prefix,omitempty"`
-	After    *string `json:"after,omitempty"`
-	Limit    *int64  `json:"limit,omitempty"`
-	KeysOnly *bool   `json:"keysOnly,omitempty"`
-}
-
 type kvOperation struct {
 	Op        string   `json:"op" enum:"get getMany getPrefix put putIfAbsent delete incr check"`
 	Namespace string   `json:"ns"`
@@ -38,8 +31,11 @@ type kvOperation struct {
 	Delta     float64  `json:"delta,omitempty"`
 	Min       *float64 `json:"min,omitempty"`
 	Max       *float64 `json:"max,omitempty"`
+	Prefix    *string  `json:"prefix,omitempty"`
+	After     *string  `json:"after,omitempty"`
+	Limit     *int64   `json:"limit,omitempty"`
+	KeysOnly  *bool    `json:"keysOnly,omitempty"`
 	kvWrite
-	kvRange
 }
 
 type kvBatch struct {
@@ -98,16 +94,6 @@ type kvAnswer struct {
 	kvLost
 }
 
-type kvNamespaces struct {
-	Namespaces []wire.KeyCount `json:"namespaces"`
-}
-
-type kvListing struct {
-	Namespace      string `json:"namespace"`
-	IncludeExpired *bool  `json:"includeExpired,omitempty"`
-	kvRange
-}
-
 type kvPage struct {
 	Rows      []kvRow `json:"rows"`
 	Truncated bool    `json:"truncated"`
@@ -115,18 +101,8 @@ type kvPage struct {
 	Bytes     int64   `json:"bytes"`
 }
 
-type lockOperation struct {
-	Op    string  `json:"op" enum:"acquire renew release get"`
-	Name  string  `json:"name"`
-	TTL   int64   `json:"ttlSeconds,omitempty"`
-	Owner *string `json:"owner,omitempty"`
-	Limit *int64  `json:"limit,omitempty"`
-	Slot  *int64  `json:"slot,omitempty"`
-	Token int64   `json:"token,omitempty"`
-}
-
 type lockBatch struct {
-	Operations []lockOperation `json:"operations"`
+	Operations []wire.LockOperation `json:"operations"`
 }
 
 type lockHolder struct {

@@ -3,7 +3,6 @@ package api
 import (
 	"queend"
 	"queend/api/internal/adminapi"
-	"queend/api/wire"
 )
 
 type storedMessage struct {
@@ -121,18 +120,6 @@ type deadLettersAnswer struct {
 	Page     adminapi.Pagination `json:"pagination"`
 	Total    int                 `json:"total"`
 	Count    int                 `json:"totalCount"`
-}
-
-type replayAnswer struct {
-	Success   bool            `json:"success"`
-	Queue     string          `json:"queue"`
-	Partition string          `json:"partition"`
-	As        wire.PushResult `json:"replayedAs"`
-	Removed   bool            `json:"dlqRowRemoved"`
-	Result    string          `json:"result" enum:"moved duplicate"`
-	Group     string          `json:"consumerGroup"`
-	ID        queend.ID       `json:"dlqId"`
-	Original  string          `json:"originalTransactionId"`
 }
 
 type replayRefusal struct {

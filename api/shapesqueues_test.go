@@ -1,36 +1,9 @@
 package api
 
 import (
-	"queend"
 	"queend/api/internal/adminapi"
 	"queend/api/wire"
 )
-
-type configureRequest struct {
-	Queue     string       `json:"queue"`
-	Namespace *string      `json:"namespace,omitempty"`
-	Task      *string      `json:"task,omitempty"`
-	Mode      *string      `json:"mode,omitempty"`
-	Preset    *string      `json:"preset,omitempty"`
-	Options   *someOptions `json:"options,omitzero"`
-	DryRun    *bool        `json:"dryRun,omitempty"`
-
-	RequireKey *bool `json:"requireKey,omitempty"`
-}
-
-type configureAnswer struct {
-	Configured bool             `json:"configured"`
-	DryRun     bool             `json:"dryRun,omitempty"`
-	QueueID    *queend.ID       `json:"queueId"`
-	Partition  *string          `json:"partitionId"`
-	Queue      string           `json:"queue"`
-	Namespace  string           `json:"namespace"`
-	Task       string           `json:"task"`
-	Storage    string           `json:"storage"`
-	Options    adminapi.Options `json:"options"`
-	Changed    []string         `json:"changed"`
-	Warnings   []string         `json:"warnings"`
-}
 
 type depthCounts struct {
 	Pending    int64 `json:"pending"`
@@ -40,12 +13,6 @@ type depthCounts struct {
 }
 
 // The types of responses that are streamed part by part.
-
-type queueDetailPage struct {
-	adminapi.QueueDetailHead
-	Partitions []queuePartition `json:"partitions"`
-	adminapi.QueueDetailTotals
-}
 
 type statusQueuePage struct {
 	Queue      adminapi.StatusQueueHead `json:"queue"`
@@ -133,16 +100,6 @@ type groupPartition struct {
 	ForOthers    int64         `json:"reservedForOthers,omitempty"`
 	Seconds      int64         `json:"timeLagSeconds"`
 	Leased       bool          `json:"leaseActive"`
-}
-
-// queuePartition is a partition in the detail of its queue.
-type queuePartition struct {
-	ID      string        `json:"id"`
-	Name    string        `json:"name"`
-	Created wire.Instant  `json:"createdAt"`
-	Stats   wire.Counts   `json:"stats"`
-	Oldest  *wire.Instant `json:"oldestMessage"`
-	Newest  *wire.Instant `json:"newestMessage"`
 }
 
 // statusPartition is a partition in the status of its queue.

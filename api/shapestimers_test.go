@@ -1,30 +1,12 @@
 package api
 
-import "queend"
+import (
+	"queend"
+	"queend/api/wire"
+)
 
 type timerBatch struct {
-	Operations []timerOperation `json:"operations"`
-}
-
-// timerOperation is an operation in a batch or a transaction.
-type timerOperation struct {
-	Op        string      `json:"op" enum:"schedule reschedule cancel"`
-	Queue     string      `json:"queue"`
-	Key       string      `json:"timerKey"`
-	Txn       *string     `json:"txn,omitempty"`
-	DelayMS   *float64    `json:"delayMs,omitempty"`
-	Instant   *momentSent `json:"dueInstant,omitempty"`
-	Payload   *string     `json:"payload,omitempty"`
-	Partition string      `json:"partition,omitempty"`
-	Zstd      *bool       `json:"payloadZstd,omitempty"`
-	Encrypted *bool       `json:"encrypted,omitempty"`
-	Headers   *object     `json:"headers,omitempty"`
-	Priority  anything    `json:"priority,omitempty"` // a queue without priorities ignores any value
-	TTL       *int64      `json:"ttlSeconds,omitempty"`
-	Cron      *string     `json:"cron,omitempty"`
-	TimeZone  *string     `json:"timeZone,omitempty"`
-	Preset    *string     `json:"preset,omitempty" enum:"jobs"`
-	Follow    *bool       `json:"follow,omitempty"`
+	Operations []wire.TimerOperation `json:"operations"`
 }
 
 type timerResults struct {

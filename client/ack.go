@@ -13,9 +13,6 @@ import (
 	"queend/api/wire"
 )
 
-// AckStatus is the outcome that an ack reports.
-type AckStatus string
-
 // The statuses of an ack. All but AckCompleted end the lease on the message's partition.
 const (
 	AckCompleted  AckStatus = "completed" // also completes the earlier messages of the partition
@@ -23,24 +20,6 @@ const (
 	AckRetry      AckStatus = "retry"     // redeliver without a charge
 	AckDeadLetter AckStatus = "dlq"       // make a dead letter immediately
 )
-
-// Ack reports the outcome of one message. [Message.Ack] builds one.
-type Ack struct {
-	TransactionID string    `json:"transactionId"`
-	PartitionID   string    `json:"partitionId"`
-	LeaseID       string    `json:"leaseId,omitempty"`
-	Group         string    `json:"consumerGroup,omitempty"`
-	Status        AckStatus `json:"status,omitempty"`  // empty means AckCompleted
-	Error         string    `json:"error,omitempty"`   // kept in a dead letter; needs a Status
-	DelayMs       int64     `json:"delayMs,omitempty"` // delays the redelivery after AckFailed or AckRetry
-
-	// RetryLimit replaces the queue's retryLimit for this failure. It needs AckFailed.
-	RetryLimit *int `json:"retryLimit,omitempty"`
-
-	// Result is up to 256 KiB of JSON that [Client.Job] returns. It needs AckCompleted and a LeaseID. If the
-	// broker refuses a result, it carries out no ack of that request.
-	Result JSONText `json:"result,omitempty"`
-}
 
 // Ack returns an ack for m. group is the Group of the pop that delivered m.
 func (m Message) Ack(group string, status AckStatus) Ack {
@@ -111,7 +90,7 @@ func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (i
 		return 0, fmt.Errorf("%w: the extension is negative", ErrBadRequest)
 	}
 	body := map[string]int{"seconds": wholeSeconds(d)}
-	switch out, err := post[renewal](ctx, c, true, api("lease", leaseID, "extend"), body); {
+	switch out, err := post[wire.ExtendAnswer](ctx, c, true, api("lease", leaseID, "extend"), body); {
 	case err != nil:
 		return 0, err
 	case out.Renewed == 0:

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"queend/api/wire"
 )
 
 // Cluster returns the members of the broker's cluster. It needs no leader.
@@ -49,7 +51,7 @@ func (c *Client) changeCluster(ctx context.Context, repeatable bool, method stri
 		query.Set("timeoutMs", strconv.FormatInt(max(time.Until(deadline).Milliseconds()*9/10, 1), 10))
 	}
 	path := api("system", "raft", "membership") + Path(route...)
-	var out struct{ Membership Membership }
+	var out wire.MembershipChanged
 	reply, err := c.send(ctx, repeatable, method, path, query, body)
 	if err == nil {
 		err = reply.decode(method, path, &out)

@@ -113,31 +113,27 @@ func (c *Client) ResetEphemeral(ctx context.Context, queue string) (dropped int6
 	if err != nil {
 		return 0, err
 	}
-	out, err := post[struct{ Dropped int64 }](ctx, c, false, api("ephemeral", "reset"), body)
+	out, err := post[wire.EphemeralReset](ctx, c, false, api("ephemeral", "reset"), body)
 	return out.Dropped, err
 }
 
 // DeleteEphemeral removes an ephemeral queue with its declaration, and reports whether there was one.
 func (c *Client) DeleteEphemeral(ctx context.Context, queue string) (deleted bool, err error) {
-	var out struct{ Deleted bool }
+	var out wire.EphemeralDeleted
 	err = c.decode(ctx, http.MethodDelete, api("ephemeral", "queue", queue), nil, nil, &out)
 	return out.Deleted, err
 }
 
 // EphemeralQueue is an entry in the list of ephemeral queues.
 type EphemeralQueue struct {
-	Queue      string `json:"queue"`
-	Tier       string `json:"tier"` // "declared" or "implicit"
-	Depth      int64  `json:"depth"`
-	Bytes      int64  `json:"bytes"`
-	Partitions int64  `json:"partitions"`
-	Groups     int64  `json:"groups"`
-	Drops      struct {
-		Bounds int64 `json:"bounds"`
-		TTL    int64 `json:"ttl"`
-		Retry  int64 `json:"retry"`
-	} `json:"drops"`
-	Options EphemeralOptions `json:"options"` // in force
+	Queue      string              `json:"queue"`
+	Tier       string              `json:"tier"` // "declared" or "implicit"
+	Depth      int64               `json:"depth"`
+	Bytes      int64               `json:"bytes"`
+	Partitions int64               `json:"partitions"`
+	Groups     int64               `json:"groups"`
+	Drops      wire.EphemeralDrops `json:"drops"`
+	Options    EphemeralOptions    `json:"options"` // in force
 }
 
 // EphemeralQueues lists up to limit ephemeral queues by name, or with 0 all. after is "" or the next of the
@@ -155,22 +151,14 @@ func (c *Client) EphemeralQueues(ctx context.Context, after string, limit int) (
 
 // EphemeralDepth counts the pending messages of an ephemeral queue.
 type EphemeralDepth struct {
-	Queue      string `json:"queue"`
-	Tier       string `json:"tier"`
-	Pending    int64  `json:"pending"`
-	Bytes      int64  `json:"bytes"`
-	Partitions []struct {
-		Partition string `json:"partition"`
-		Pending   int64  `json:"pending"`
-		Bytes     int64  `json:"bytes"`
-	} `json:"partitions"`
-	Groups []struct {
-		Group   string `json:"group"`
-		Pending int64  `json:"pending"`
-		Skipped int64  `json:"skipped"` // dropped before the group had read them
-	} `json:"groups"`
-	Truncated bool             `json:"truncated"` // there are more groups
-	Options   EphemeralOptions `json:"options"`   // in force
+	Queue      string                    `json:"queue"`
+	Tier       string                    `json:"tier"`
+	Pending    int64                     `json:"pending"`
+	Bytes      int64                     `json:"bytes"`
+	Partitions []wire.EphemeralPartition `json:"partitions"`
+	Groups     []wire.EphemeralGroup     `json:"groups"`
+	Truncated  bool                      `json:"truncated"` // there are more groups
+	Options    EphemeralOptions          `json:"options"`   // in force
 }
 
 // EphemeralDepth counts the messages that a group has not finished, or with "" all. The error for an unknown
@@ -181,12 +169,12 @@ func (c *Client) EphemeralDepth(ctx context.Context, queue, group string) (Ephem
 
 // EphemeralEnabled reports whether ephemeral queues are switched on. It needs the role admin.
 func (c *Client) EphemeralEnabled(ctx context.Context) (bool, error) {
-	out, err := get[struct{ EphemeralEnabled bool }](ctx, c, api("system", "ephemeral"), nil)
-	return out.EphemeralEnabled, err
+	out, err := get[wire.EphemeralSwitch](ctx, c, api("system", "ephemeral"), nil)
+	return out.Enabled, err
 }
 
 // SetEphemeralEnabled switches the ephemeral queues of all tenants on or off. It needs the role admin.
 func (c *Client) SetEphemeralEnabled(ctx context.Context, enabled bool) error {
-	_, err := post[struct{}](ctx, c, true, api("system", "ephemeral"), map[string]bool{"enabled": enabled})
+	_, err := post[struct{}](ctx, c, true, api("system", "ephemeral"), wire.EphemeralSwitchBody{Enabled: enabled})
 	return err
 }

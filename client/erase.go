@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+
+	"queend/api/wire"
 )
 
 // QueueErase is a request to remove all that some partitions hold, and to take it out of the broker's files.
@@ -20,11 +22,7 @@ func (c *Client) EraseQueue(ctx context.Context, e QueueErase) (Erased, error) {
 	if choosesNone := e.Partition+e.Prefix == ""; choosesNone != e.All {
 		return Erased{}, errors.New("an erasure needs exactly one of Partition, Prefix and All")
 	}
-	body := struct {
-		Partition string `json:"partition,omitempty"`
-		Prefix    string `json:"prefix,omitempty"`
-		DryRun    bool   `json:"dryRun"`
-	}{e.Partition, e.Prefix, e.DryRun}
+	body := wire.EraseRequest{Partition: unlessZero(e.Partition), Prefix: unlessZero(e.Prefix), DryRun: e.DryRun}
 	return post[Erased](ctx, c, e.DryRun, api("resources", "queues", e.Queue, "erase"), body)
 }
 

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"time"
+
+	"queend/api/wire"
 )
 
 // FlowPolicy limits the deliveries of a group on a queue, and shares them among keys. The key of a partition
@@ -101,19 +103,16 @@ func (c *Client) SetFlow(ctx context.Context, s Subscription, policy FlowPolicy)
 
 // DeleteFlow removes a flow policy with its overrides and pauses, and reports whether there was one.
 func (c *Client) DeleteFlow(ctx context.Context, s Subscription) (existed bool, err error) {
-	var out struct{ Existed bool }
+	var out wire.FlowDeleted
 	err = c.decode(ctx, http.MethodDelete, s.path("flow"), nil, nil, &out)
 	return out.Existed, err
 }
 
 // FlowGroups returns a page of the groups that have a policy on a queue, and the after of the next page or "".
 func (c *Client) FlowGroups(ctx context.Context, queue, after string) (groups []string, next string, err error) {
-	var out struct {
-		ConsumerGroups []string
-		Next           string
-	}
+	var out wire.FlowGroups
 	err = c.Get(ctx, api("resources", "queues", queue, "flows"), queryOf(map[string]string{"after": after}), &out)
-	return out.ConsumerGroups, out.Next, err
+	return out.Groups, wire.OrZero(out.Next), err
 }
 
 // FlowKey is one key of a flow policy at one moment.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"queend/api/wire"
 )
 
 // DefaultGroup is the name under which the broker lists the pops that name no group.
@@ -37,9 +39,9 @@ func (c *Client) DeleteGroup(ctx context.Context, name string) (cursors int, err
 }
 
 func (c *Client) deleteCursors(ctx context.Context, path string) (int, error) {
-	var out struct{ DeletedPartitions int }
+	var out wire.GroupDeleted
 	err := c.decode(ctx, http.MethodDelete, path, nil, nil, &out)
-	return out.DeletedPartitions, err
+	return out.Partitions, err
 }
 
 // Pause stops the deliveries to a group for d, rounded up to seconds, or until
@@ -70,14 +72,15 @@ func (c *Client) Resume(ctx context.Context, s Subscription) (PauseState, error)
 
 // Skip is a request to move a group past the next message of one partition.
 type Skip struct {
-	Subscription `json:"-"`
-	Partition    string `json:"-"`
-	Offset       *int64 `json:"offset,omitempty"` // if set, the skip fails unless the next message has this offset
-	DeadLetter   bool   `json:"deadLetter"`       // keep the message as a dead letter
-	DryRun       bool   `json:"dryRun"`           // only report the message
+	Subscription
+	Partition  string
+	Offset     *int64 // if set, the skip fails unless the next message has this offset
+	DeadLetter bool   // keep the message as a dead letter
+	DryRun     bool   // only report the message
 }
 
 // Skip moves a group past one message.
 func (c *Client) Skip(ctx context.Context, s Skip) (Skipped, error) {
-	return post[Skipped](ctx, c, s.DryRun, s.path("partitions", s.Partition, "skip"), s)
+	body := wire.SkipRequest{DeadLetter: s.DeadLetter, Offset: s.Offset, DryRun: s.DryRun}
+	return post[Skipped](ctx, c, s.DryRun, s.path("partitions", s.Partition, "skip"), body)
 }

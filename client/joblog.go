@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"queend/api/wire"
 )
 
 const (
@@ -73,10 +75,8 @@ func (hand *inHand) sendLines(lines []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), hand.run.lease.patienceForLog())
 	defer cancel()
 	ref := JobRef{Queue: m.Queue, ID: m.TransactionID, Partition: m.Partition}
-	out, err := callJob[struct {
-		Cancelled bool
-		Stored    int
-	}](ctx, hand.run.client, ref, false, "log", map[string]any{"leaseId": m.LeaseID, "lines": lines})
+	body := map[string]any{"leaseId": m.LeaseID, "lines": lines}
+	out, err := callJob[wire.LogStored](ctx, hand.run.client, ref, false, "log", body)
 	if out.Cancelled {
 		hand.cancel()
 	}

@@ -140,7 +140,7 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 		query.Set("wait", "true")
 		query.Set("timeout", strconv.FormatInt(wait.Milliseconds(), 10))
 	}
-	var out struct{ Jobs []Job }
+	var out wire.JobList
 	reply, err := c.send(ctx, true, http.MethodPost, path, query, map[string]any{"ids": ids})
 	if err == nil {
 		err = reply.decode(http.MethodPost, path, &out)
@@ -155,12 +155,6 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 		return out.Jobs[:1+i], nil
 	}
 	return out.Jobs, nil
-}
-
-// FoundJobs are the jobs with one id, one for each group, without their payloads, progress and results.
-type FoundJobs struct {
-	Jobs    []Job
-	Partial bool // the search has stopped at a limit, so there may be more
 }
 
 // FindJobs looks for an id in all queues that the token may read.
@@ -254,6 +248,6 @@ func (c *Client) SetJobProgress(
 	ctx context.Context, ref JobRef, leaseID string, progress any,
 ) (cancelled bool, err error) {
 	body := map[string]any{"leaseId": leaseID, "progress": progress}
-	out, err := callJob[struct{ Cancelled bool }](ctx, c, ref, true, "progress", body)
+	out, err := callJob[wire.ProgressStored](ctx, c, ref, true, "progress", body)
 	return out.Cancelled, err
 }

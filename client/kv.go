@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"queend/api/wire"
 )
 
 // KVKind is what a [KVOp] does.
@@ -115,16 +117,8 @@ func checkKV(ops []KVOp) error {
 
 // KVNamespaces lists the namespaces that have rows.
 func (c *Client) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
-	out, err := get[struct{ Namespaces []KVNamespace }](ctx, c, api("resources", "kv", "namespaces"), nil)
+	out, err := get[wire.KVNamespaces](ctx, c, api("resources", "kv", "namespaces"), nil)
 	return out.Namespaces, err
-}
-
-// KVQuery selects a page of the rows of a namespace.
-type KVQuery struct {
-	Namespace string `json:"namespace"`
-	Prefix    string `json:"prefix,omitempty"`
-	After     string `json:"after,omitempty"`
-	Limit     int    `json:"limit,omitempty"` // the default is 100, and the maximum 1,000
 }
 
 // KVList lists rows. Unlike KVGetPrefix it needs no prefix and only the role read-only, and it

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"queend/api/wire"
 )
 
 // heldLease is the lease of one pop, which a goroutine renews until stop is called. Its
@@ -94,7 +96,7 @@ func (c *Client) renewOnce(ctx context.Context, l *heldLease, timeout time.Durat
 	defer cancel()
 	sent := time.Now()
 	body := map[string]any{"seconds": wholeSeconds(l.length), "partitionIds": l.partitionIDs()}
-	out, err := post[renewal](ctx, c, true, api("lease", l.id, "extend"), body)
+	out, err := post[wire.ExtendAnswer](ctx, c, true, api("lease", l.id, "extend"), body)
 	if err != nil {
 		return err
 	}
@@ -104,16 +106,8 @@ func (c *Client) renewOnce(ctx context.Context, l *heldLease, timeout time.Durat
 	return nil
 }
 
-// renewal is the response to an extension.
-type renewal struct {
-	Renewed int
-	Lost    []string `json:"lostPartitionIds"`
-
-	Cancelled []struct{ TransactionID, PartitionID string }
-}
-
 // noteLosses ends the runs that still need a partition which the broker has not renewed.
-func (l *heldLease) noteLosses(r renewal) {
+func (l *heldLease) noteLosses(r wire.ExtendAnswer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, id := range r.Lost {
@@ -134,7 +128,7 @@ func (l *heldLease) noteLosses(r renewal) {
 }
 
 // noteCancels ends the handlers of cancelled jobs, and keeps those that are still to come from starting.
-func (l *heldLease) noteCancels(r renewal) {
+func (l *heldLease) noteCancels(r wire.ExtendAnswer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, job := range r.Cancelled {

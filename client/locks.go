@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"queend/api/wire"
 )
 
 // LockNamespace is the namespace of the key-value store that holds the permits of locks.
@@ -53,25 +55,19 @@ type LockHolder struct {
 	ExpiresAt string `json:"expiresAt"`
 }
 
-type lockOp struct {
-	Op string `json:"op"`
-	Permit
-	TTLSeconds int `json:"ttlSeconds,omitempty"`
-	Limit      int `json:"limit,omitempty"`
-}
-
 type lockResult struct {
 	Permit
 	Reason  string // why the operation failed
 	Holders []LockHolder
 }
 
-func (c *Client) lock(ctx context.Context, repeatable bool, op lockOp) (lockResult, error) {
-	if err := checkUTF8(op.Name, op.Owner); err != nil {
+// lock carries out op on the permit p.
+func (c *Client) lock(ctx context.Context, repeatable bool, p Permit, op wire.LockOperation) (lockResult, error) {
+	if err := checkUTF8(p.Name, p.Owner); err != nil {
 		return lockResult{}, err
 	}
-	op.Already = false // only a result has it
-	results, err := operate[lockResult](ctx, c, repeatable, "locks", []lockOp{op})
+	op.Name, op.Owner, op.Slot, op.Token = p.Name, p.Owner, &p.Slot, &p.Token
+	results, err := operate[lockResult](ctx, c, repeatable, "locks", []wire.LockOperation{op})
 	if err != nil {
 		return lockResult{}, err
 	}
@@ -97,7 +93,8 @@ func ttlSeconds(ttl time.Duration) int {
 // AcquireLock takes a permit, or returns the one that l.Owner holds already. It does not wait:
 // if none is free, the error matches [ErrLockHeld].
 func (c *Client) AcquireLock(ctx context.Context, l Lock) (Permit, error) {
-	res, err := c.lock(ctx, l.Owner != "", lockOp{"acquire", Permit{Name: l.Name, Owner: l.Owner}, ttlSeconds(l.TTL), l.Limit})
+	op := wire.LockOperation{Op: "acquire", TTLSeconds: ttlSeconds(l.TTL), Limit: l.Limit}
+	res, err := c.lock(ctx, l.Owner != "", Permit{Name: l.Name, Owner: l.Owner}, op)
 	return res.Permit, err
 }
 
@@ -105,7 +102,7 @@ func (c *Client) AcquireLock(ctx context.Context, l Lock) (Permit, error) {
 // token is then worthless. If the permit has ended, the error is [ErrPermitLost].
 func (c *Client) RenewLock(ctx context.Context, p Permit, ttl time.Duration) (Permit, error) {
 	// The broker recognizes a repetition, whose token is outdated, by its owner (L5).
-	res, err := c.lock(ctx, p.Owner != "", lockOp{Op: "renew", Permit: p, TTLSeconds: ttlSeconds(ttl)})
+	res, err := c.lock(ctx, p.Owner != "", p, wire.LockOperation{Op: "renew", TTLSeconds: ttlSeconds(ttl)})
 	if err != nil {
 		return Permit{}, err
 	}
@@ -115,13 +112,13 @@ func (c *Client) RenewLock(ctx context.Context, p Permit, ttl time.Duration) (Pe
 
 // ReleaseLock frees a permit. If it has ended, the error is [ErrPermitLost].
 func (c *Client) ReleaseLock(ctx context.Context, p Permit) error {
-	_, err := c.lock(ctx, false, lockOp{Op: "release", Permit: p})
+	_, err := c.lock(ctx, false, p, wire.LockOperation{Op: "release"})
 	return err
 }
 
 // LockHolders lists the live permits of a lock.
 func (c *Client) LockHolders(ctx context.Context, name string) ([]LockHolder, error) {
-	res, err := c.lock(ctx, true, lockOp{Op: "get", Permit: Permit{Name: name}})
+	res, err := c.lock(ctx, true, Permit{Name: name}, wire.LockOperation{Op: "get"})
 	for i := range res.Holders {
 		res.Holders[i].Name = name
 	}

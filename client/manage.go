@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"queend/api/wire"
 )
 
 // QueueConfig is a request to set the options of a queue.
@@ -18,28 +20,18 @@ type QueueConfig struct {
 	Preset string
 }
 
-// Configured is the state of a queue after Configure.
-type Configured struct {
-	Options  json.RawMessage
-	Changed  []string
-	Warnings []string // for example about a misspelled option, which the broker ignores
-}
-
 // Configure sets the options of a queue, and creates the queue if it does not exist. It fails for
 // encryptionEnabled if the broker has no key.
 func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured, error) {
 	if err := c.checkQueue(config.Queue); err != nil {
 		return Configured{}, err
 	}
-	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace", "requireKey": true}
+	body := wire.ConfigureRequest{
+		Queue: config.Queue, Mode: "replace", Preset: config.Preset, Options: config.Options, DryRun: config.DryRun,
+		RequireKey: true,
+	}
 	if config.Merge {
-		body["mode"] = "merge"
-	}
-	if config.Preset != "" {
-		body["preset"] = config.Preset
-	}
-	if config.DryRun {
-		body["dryRun"] = true
+		body.Mode = "merge"
 	}
 	return post[Configured](ctx, c, true, api("configure"), body)
 }
@@ -118,7 +110,7 @@ type SingleReplay struct {
 
 // ReplayOne is ReplayDeadLetter that can correct the payload and spare the other groups.
 func (c *Client) ReplayOne(ctx context.Context, r SingleReplay) (Pushed, error) {
-	var out struct{ ReplayedAs Pushed }
+	var out wire.ReplayAnswer
 	err := c.Post(ctx, api("dlq", r.ID, "replay"), r, &out)
 	return out.ReplayedAs, err
 }

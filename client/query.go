@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"queend/api/wire"
 )
 
 // queryOf returns the parameters that are not empty. The broker rejects empty filters.
@@ -31,4 +33,20 @@ func numberText(n int) string {
 		return ""
 	}
 	return strconv.Itoa(n)
+}
+
+// instantOf returns a time for a body, and nil for the zero time.
+func instantOf(t time.Time) *wire.ExactInstant {
+	if t.IsZero() {
+		return nil
+	}
+	return new(wire.ExactInstant(t.UnixMicro()))
+}
+
+// unlessZero returns a member that is left out of a body if it has the zero value.
+func unlessZero[T comparable](value T) *T {
+	if value == *new(T) {
+		return nil
+	}
+	return &value
 }

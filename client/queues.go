@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"queend/api/wire"
 )
 
 // QueueSummary is Queue without the partitions, of which there may be millions.
@@ -18,7 +20,7 @@ func (c *Client) QueueSummary(ctx context.Context, name string) (QueueDetail, er
 // DeleteQueue deletes a queue with its messages, groups and dead letters, and reports
 // whether it existed. It needs the role admin.
 func (c *Client) DeleteQueue(ctx context.Context, name string) (existed bool, err error) {
-	var out struct{ Existed bool }
+	var out wire.QueueDeleted
 	err = c.decode(ctx, http.MethodDelete, api("resources", "queues", name), nil, nil, &out)
 	return out.Existed, err
 }
@@ -26,10 +28,7 @@ func (c *Client) DeleteQueue(ctx context.Context, name string) (existed bool, er
 // DeleteQueueAndTimers is DeleteQueue that first cancels the queue's timers and delayed messages, which
 // would create it again. It also returns their number.
 func (c *Client) DeleteQueueAndTimers(ctx context.Context, name string) (existed bool, cancelled int64, err error) {
-	var out struct {
-		Existed         bool
-		TimersCancelled int64
-	}
+	var out wire.QueueDeleted
 	err = c.decode(ctx, http.MethodDelete, api("resources", "queues", name), url.Values{"timers": {"true"}}, nil, &out)
 	return out.Existed, out.TimersCancelled, err
 }
@@ -59,12 +58,9 @@ type QueuePurge struct {
 // PurgeQueue removes messages, and keeps the queue, its groups and its dead letters. It
 // needs the role admin.
 func (c *Client) PurgeQueue(ctx context.Context, p QueuePurge) (Purged, error) {
-	body := struct {
-		Partition string `json:"partition,omitempty"`
-		Before    string `json:"before,omitempty"`
-		DryRun    bool   `json:"dryRun"`
-		Timers    bool   `json:"timers,omitempty"`
-		Prefix    string `json:"prefix,omitempty"`
-	}{p.Partition, timeText(p.Before), p.DryRun, p.Timers, p.Prefix}
+	body := wire.PurgeRequest{
+		Timers: p.Timers, Partition: unlessZero(p.Partition), Prefix: unlessZero(p.Prefix), Before: instantOf(p.Before),
+		DryRun: p.DryRun,
+	}
 	return post[Purged](ctx, c, p.DryRun, api("resources", "queues", p.Queue, "purge"), body)
 }

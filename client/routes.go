@@ -18,43 +18,9 @@ import (
 // api builds a path below /api/v1.
 func api(segments ...string) string { return "/api/v1" + Path(segments...) }
 
-// Queue is an entry in the list of queues.
-type Queue struct {
-	Name          string
-	Namespace     string
-	Task          string
-	Partitions    int64
-	RetainedBytes int64
-	Messages      struct{ Total, Pending, Processing int64 }
-}
-
-// QueueDetail is a queue with its options and partitions.
-type QueueDetail struct {
-	Name       string
-	Namespace  string
-	Task       string
-	Options    json.RawMessage
-	Partitions []Partition
-
-	CreatedAt      string
-	RetainedBytes  int64
-	OffloadedBytes int64 // the part of RetainedBytes that is in the bucket
-	Totals         struct{ Total, Pending, Processing, DeadLetter int64 }
-	Annotations    map[string]string // the attributes and tags of the SQS API that are no options
-}
-
-// Partition is one partition of a QueueDetail.
-type Partition struct {
-	ID, Name string
-	Stats    struct {
-		Total, Pending, Processing, DeadLetter int64
-	}
-	OldestMessage, NewestMessage *string
-}
-
 // Queues lists all queues.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
-	out, err := get[struct{ Queues []Queue }](ctx, c, api("resources", "queues"), nil)
+	out, err := get[wire.QueuesPage](ctx, c, api("resources", "queues"), nil)
 	return out.Queues, err
 }
 
@@ -63,45 +29,9 @@ func (c *Client) Queue(ctx context.Context, name string) (QueueDetail, error) {
 	return get[QueueDetail](ctx, c, api("resources", "queues", name), nil)
 }
 
-// Group is a consumer group on a queue.
-type Group struct {
-	Name              string
-	QueueName         string
-	PartitionCursors  int64
-	PartitionsWithLag int64
-	TotalLag          int64
-	MaxTimeLag        float64
-	State             string
-	SubscriptionMode  string
-	Conflation        bool
-	Consumers         int64
-
-	SubscriptionTimestamp string // "" when it reads from the beginning
-
-	Where           string   // its filter for display, or ""
-	WhereConditions JSONText // the same in the list form, which unlike Where can always be sent again
-}
-
-// GroupOnQueue is the progress of a group on one queue.
-type GroupOnQueue struct {
-	Partitions []struct {
-		Partition string
-		OffsetLag int64
-	}
-}
-
 // Groups lists all groups.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return get[[]Group](ctx, c, api("consumer-groups"), nil)
-}
-
-// Group returns the progress of a group, by queue name.
-func (c *Client) Group(ctx context.Context, name string) (map[string]GroupOnQueue, error) {
-	path := api("consumer-groups", name)
-	if name == "lagging" { // the escape tells this group from the report of that name
-		path = api("consumer-groups") + "/%6Cagging"
-	}
-	return get[map[string]GroupOnQueue](ctx, c, path, nil)
 }
 
 // DeadLetter is a message that a group has given up on, with the details of the
@@ -189,9 +119,9 @@ func (c *Client) ReplayMany(ctx context.Context, r BulkReplay) (Replay, error) {
 
 // Purge deletes dead letters and returns how many.
 func (c *Client) Purge(ctx context.Context, f Filter) (int64, error) {
-	var out struct{ Deleted int64 }
+	var out wire.DeadLettersPurged
 	err := c.decode(ctx, http.MethodDelete, api("dlq"), f.query(), nil, &out)
-	return out.Deleted, err
+	return int64(out.Deleted), err
 }
 
 // Import holds the groups and dead letters to create in a queue.

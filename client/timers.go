@@ -15,29 +15,29 @@ import (
 // TimerOp schedules or cancels the timer that Queue and Key identify. Scheduling replaces a
 // pending timer. A cancel needs no other field.
 type TimerOp struct {
-	Cancel bool   `json:"-"`
-	Queue  string `json:"queue"`
-	Key    string `json:"timerKey"`
+	Cancel bool
+	Queue  string
+	Key    string
 
-	Delay         time.Duration     `json:"-"`             // with Cron, it postpones the start
-	At            time.Time         `json:"-"`             // replaces Delay with an instant on the broker's clock
-	TransactionID string            `json:"txn,omitempty"` // of the message; required
-	Payload       []byte            `json:"payload"`       // normally JSON
-	Partition     string            `json:"partition,omitempty"`
-	Headers       map[string]string `json:"headers,omitempty"`
-	Encrypted     bool              `json:"encrypted,omitempty"` // the caller has encrypted Payload
-	Cron          string            `json:"cron,omitempty"`      // fire at every time that this matches
-	TimeZone      string            `json:"timeZone,omitempty"`  // of Cron; the default is UTC
+	Delay         time.Duration // with Cron, it postpones the start
+	At            time.Time     // replaces Delay with an instant on the broker's clock
+	TransactionID string        // of the message; required
+	Payload       []byte        // normally JSON
+	Partition     string
+	Headers       map[string]string
+	Encrypted     bool   // the caller has encrypted Payload
+	Cron          string // fire at every time that this matches
+	TimeZone      string // of Cron; the default is UTC
 
 	// Follow makes the firing a job of its own, although its TransactionID was used before. It then waits for an
 	// unfinished job with that id, instead of being dropped as a duplicate.
-	Follow bool `json:"follow,omitempty"`
+	Follow bool
 
 	// These are as on an [Item].
-	Priority   int    `json:"priority,omitempty"`
-	TTLSeconds int    `json:"ttlSeconds,omitempty"`
-	Name       string `json:"-"`
-	Preset     string `json:"preset,omitempty"`
+	Priority   int
+	TTLSeconds int
+	Name       string
+	Preset     string
 	err        error
 }
 
@@ -55,23 +55,20 @@ func (item Item) Timer(key string) TimerOp {
 	}
 }
 
-// timerRequest is a TimerOp as the broker reads it.
-type timerRequest struct {
-	Op      string    `json:"op"`
-	DelayMs float64   `json:"delayMs"`
-	Instant time.Time `json:"dueInstant,omitzero"`
-	TimerOp
-}
-
-func (c *Client) timerRequests(ops []TimerOp) ([]timerRequest, error) {
-	requests := make([]timerRequest, len(ops))
+func (c *Client) timerRequests(ops []TimerOp) ([]wire.TimerOperation, error) {
+	requests := make([]wire.TimerOperation, len(ops))
 	for i, op := range ops {
 		var err error
 		op.Headers, err = c.headersOf(op.Name, op.Headers)
 		if err = cmp.Or(op.err, err, checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID)); err != nil {
 			return nil, err
 		}
-		requests[i] = timerRequest{"schedule", float64(op.Delay.Microseconds()) / 1000, op.At.UTC(), op}
+		requests[i] = wire.TimerOperation{
+			Op: "schedule", Queue: op.Queue, Key: op.Key, TransactionID: op.TransactionID,
+			DelayMs: new(float64(op.Delay.Microseconds()) / 1000), DueInstant: op.At.UTC(), Payload: op.Payload,
+			Partition: op.Partition, Encrypted: op.Encrypted, Headers: op.Headers, Priority: op.Priority,
+			TTLSeconds: op.TTLSeconds, Cron: op.Cron, TimeZone: op.TimeZone, Preset: op.Preset, Follow: op.Follow,
+		}
 		if op.Cancel {
 			requests[i].Op = "cancel"
 		}
@@ -191,11 +188,7 @@ func (c *Client) CancelTimers(ctx context.Context, s TimerSelection) (TimersCanc
 	if err := checkUTF8(s.Prefix); err != nil {
 		return TimersCancelled{}, err
 	}
-	body := struct {
-		Prefix string `json:"prefix,omitempty"`
-		Before string `json:"before,omitempty"`
-		DryRun bool   `json:"dryRun"`
-	}{s.Prefix, timeText(s.Before), s.DryRun}
+	body := wire.TimerSelection{Prefix: s.Prefix, Before: instantOf(s.Before), DryRun: s.DryRun}
 	return post[TimersCancelled](ctx, c, s.DryRun, api("resources", "timers", s.Queue, "cancel"), body)
 }
 
@@ -206,6 +199,5 @@ func (c *Client) FireTimer(ctx context.Context, queue, key string) (TimerResult,
 	if err := checkUTF8(key); err != nil {
 		return TimerResult{}, err
 	}
-	body := map[string]string{"timerKey": key}
-	return post[TimerResult](ctx, c, false, api("resources", "timers", queue, "fire"), body)
+	return post[TimerResult](ctx, c, false, api("resources", "timers", queue, "fire"), wire.TimerToFire{Key: key})
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+
+	"queend/api/wire"
 )
 
 // Transacted is the result of one ack or one pushed item of a transaction.
@@ -83,11 +85,11 @@ func (c *Client) commit(ctx context.Context, t Transaction, onDuplicate string) 
 	defer sent()
 	t.Items = items
 	body := struct {
-		Operations  []any           `json:"operations"`
-		KV          []KVOp          `json:"kv,omitempty"`
-		Timers      []timerRequest  `json:"timers,omitempty"`
-		Positions   []GroupPosition `json:"positions,omitempty"`
-		OnDuplicate string          `json:"onDuplicate,omitempty"`
+		Operations  []any                 `json:"operations"`
+		KV          []KVOp                `json:"kv,omitempty"`
+		Timers      []wire.TimerOperation `json:"timers,omitempty"`
+		Positions   []GroupPosition       `json:"positions,omitempty"`
+		OnDuplicate string                `json:"onDuplicate,omitempty"`
 	}{t.operations(), kv, timers, t.Positions, onDuplicate}
 	var out struct {
 		Success bool

@@ -90,3 +90,9 @@ type MembershipRow struct {
 	Silence *int64  `json:"lastAckMs"`
 	Live    bool    `json:"live"`
 }
+
+// MembershipChanged has the members after a change.
+type MembershipChanged struct {
+	OK         bool       `json:"ok"`
+	Membership Membership `json:"membership"`
+}

@@ -127,3 +127,54 @@ type Finding struct {
 	Until           Instant `json:"until,omitempty"`
 	AdvisesParallel bool    `json:"advisesParallel,omitempty"` // the remedy includes the option delivery=parallel
 }
+
+// SkipRequest asks to move a group past the next message of a partition.
+type SkipRequest struct {
+	DeadLetter bool   `json:"deadLetter,omitempty" body:"null"`
+	Offset     *int64 `json:"offset,omitempty" body:"null"`
+	DryRun     bool   `json:"dryRun,omitempty" body:"null"`
+}
+
+// GroupRow is a consumer group on a queue (docs/rules/rules.md, S7).
+type GroupRow struct {
+	Name                  string   `json:"name"`
+	Topics                []string `json:"topics"`
+	QueueName             string   `json:"queueName"`
+	Members               int      `json:"members"`
+	PartitionCursors      int      `json:"partitionCursors"`
+	PartitionsWithLag     int      `json:"partitionsWithLag"`
+	TotalLag              int64    `json:"totalLag"`
+	MaxTimeLag            float64  `json:"maxTimeLag" schema:"integer"` // in seconds
+	State                 string   `json:"state"`
+	Storage               string   `json:"storage"`
+	SubscriptionMode      string   `json:"subscriptionMode"`
+	SubscriptionTimestamp *string  `json:"subscriptionTimestamp" schema:"time or null"`
+	CreatedAt             string   `json:"subscriptionCreatedAt" schema:"time"`
+	Conflation            bool     `json:"conflation"`
+	Consumers             int      `json:"consumers"` // parked pops; members counts cursors
+
+	// The filter as text, and in the list form. Only the latter can express every filter.
+	Where           string   `json:"where,omitempty"`
+	WhereConditions JSONText `json:"whereConditions,omitempty" schema:"any"`
+}
+
+// GroupDeleted is the result of deleting a group, on one queue or on all.
+type GroupDeleted struct {
+	Success    bool    `json:"success"`
+	Group      string  `json:"consumerGroup"`
+	Queue      *string `json:"queueName,omitempty"`
+	Partitions int     `json:"deletedPartitions"`
+	Metadata   bool    `json:"metadataDeleted"`
+}
+
+// FlowGroups is a page of the groups that have a flow policy on a queue.
+type FlowGroups struct {
+	Groups []string `json:"consumerGroups"`
+	Next   *string  `json:"next"` // the value of after for the next page, or null
+}
+
+// FlowDeleted is the result of deleting a flow policy.
+type FlowDeleted struct {
+	Success bool `json:"success"`
+	Existed bool `json:"existed"`
+}

@@ -95,3 +95,26 @@ type JobOfGroup struct {
 	State           JobState `json:"state"`
 	CancelRequested bool     `json:"cancelRequested,omitempty"`
 }
+
+// JobList has a job for each id of a request.
+type JobList struct {
+	Jobs []Job `json:"jobs"`
+}
+
+// FoundJobs are the jobs with one id, one for each group, without their payloads, progress and results.
+type FoundJobs struct {
+	Jobs    []Job `json:"jobs"`
+	Partial bool  `json:"partial,omitempty"` // the search has stopped at a limit
+}
+
+// ProgressStored is the response to a report of progress.
+type ProgressStored struct {
+	Success   bool `json:"success"`
+	Cancelled bool `json:"cancelled"` // the worker should stop
+}
+
+// LogStored is the response to lines for the log of a job.
+type LogStored struct {
+	ProgressStored
+	Stored int `json:"stored"` // the first so many lines; the others are cut
+}

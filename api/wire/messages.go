@@ -2,7 +2,7 @@ package wire
 
 import "encoding/json"
 
-// The handlers of the hot paths append these responses by hand. The conformance suite validates what they write
+// The handlers append these responses by hand. The conformance suite validates what they write
 // against the schemas of these types.
 
 // PushResult is the result of pushing one item.
@@ -90,4 +90,17 @@ type FoundEntry struct {
 	Offset    *int64 `json:"offset"`
 	Time      string `json:"ts" schema:"time or null"`
 	FetchMarks
+}
+
+// ReplayAnswer is the result of replaying one dead letter.
+type ReplayAnswer struct {
+	Success    bool       `json:"success"`
+	Queue      string     `json:"queue"`
+	Partition  string     `json:"partition"`
+	ReplayedAs PushResult `json:"replayedAs"`
+	Removed    bool       `json:"dlqRowRemoved"`
+	Result     string     `json:"result" enum:"moved duplicate"`
+	Group      string     `json:"consumerGroup"`
+	ID         string     `json:"dlqId" schema:"uuid"`
+	Original   string     `json:"originalTransactionId"`
 }

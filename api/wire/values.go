@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 	"time"
@@ -76,3 +77,17 @@ func OrZero[T any](member *T) (value T) {
 	}
 	return value
 }
+
+// JSONText is a JSON value as text. Unlike a json.RawMessage, it keeps a struct comparable.
+type JSONText string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *JSONText) UnmarshalJSON(value []byte) error {
+	if string(value) != "null" {
+		*t = JSONText(value)
+	}
+	return nil
+}
+
+// MarshalJSON implements json.Marshaler.
+func (t JSONText) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(t, "null")), nil }

@@ -543,7 +543,7 @@ func (e *exporter) groups(queues []string) error {
 	return nil
 }
 
-// groupOnQueue is client.GroupOnQueue with the messages that a lag leaves out.
+// groupOnQueue is the progress of a group on one queue, with the messages that a lag leaves out.
 type groupOnQueue struct {
 	Partitions []struct {
 		Partition                    string

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/remote"
 )
@@ -126,8 +127,8 @@ func groupLine(g *client.Group) exportLine {
 		kind = "filteredGroup"
 	}
 	return exportLine{
-		Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
-		Conflation: g.Conflation, Where: cmp.Or(string(g.WhereConditions), g.Where),
+		Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Conflation: g.Conflation,
+		Start: wire.OrZero(g.SubscriptionTimestamp), Where: cmp.Or(string(g.WhereConditions), g.Where),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
@@ -58,7 +59,7 @@ func (m *importer) readGroupStarts() error {
 		if m.groupStarts[g.QueueName] == nil {
 			m.groupStarts[g.QueueName] = map[string]string{}
 		}
-		m.groupStarts[g.QueueName][g.Name] = g.SubscriptionTimestamp
+		m.groupStarts[g.QueueName][g.Name] = wire.OrZero(g.SubscriptionTimestamp)
 	}
 	return err
 }

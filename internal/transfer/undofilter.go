@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/backup/restore"
 	"queend/internal/state"
@@ -188,7 +189,8 @@ func (f *undoFilter) lateGroups(v *exportLine) (groups []string) {
 func (f *undoFilter) newGroups(v *exportLine) (groups []string) {
 	for i := range f.liveGroups {
 		g := &f.liveGroups[i]
-		if _, existed := f.groups[g.Name]; !existed && microsOf(g.SubscriptionTimestamp) > microsOf(v.Time) {
+		start := microsOf(wire.OrZero(g.SubscriptionTimestamp))
+		if _, existed := f.groups[g.Name]; !existed && start > microsOf(v.Time) {
 			groups = append(groups, g.Name)
 		}
 	}

@@ -221,20 +221,11 @@ func deleteDeadLetter(ctx context.Context, r *httpx.Request) (*deadLetterDeleted
 	return &deadLetterDeleted{true, 1, text}, nil
 }
 
-type deadLettersPurged struct {
-	Success bool    `json:"success"`
-	Deleted int     `json:"deleted"`
-	Queue   string  `json:"queue"`
-	Group   *string `json:"consumerGroup"`
-	DryRun  bool    `json:"dryRun,omitempty"`
-	Matched *int    `json:"matched,omitempty"` // how many a dry run would delete
-}
-
 var _ = Routes.Add("DELETE /api/v1/dlq", httpx.ReadWrite, httpx.Filtered, httpx.Answer("delete", purgeDeadLetters),
 	deadLetterParams+" dryRun:boolean",
 	httpx.Audit{Action: "dlq.delete", Details: deadLetterDetails + " deleted", Effect: "deleted"})
 
-func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*deadLettersPurged, error) {
+func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*wire.DeadLettersPurged, error) {
 	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
 	r.Query.RequireValues("consumerGroup", "partition", "errorContains", "from", "to")
 	if err := r.TakesOnly(); err != nil {
@@ -243,7 +234,7 @@ func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*deadLettersPurged
 	if filter.Queue == nil {
 		return nil, httpx.Invalid("queue is required")
 	}
-	out := deadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
+	out := wire.DeadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
 	var err error
 	if dryRun {
 		var page deadletter.DeadLetterPage

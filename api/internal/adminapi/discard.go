@@ -18,20 +18,12 @@ import (
 // because that is usually a value which the client failed to compute, and leaving it out would
 // discard more than was meant.
 
-type purgeRequest struct {
-	Timers    bool        `json:"timers,omitempty" body:"null"`
-	Partition *string     `json:"partition,omitempty" body:"null filter"`
-	Prefix    *string     `json:"prefix,omitempty" body:"null filter"`
-	Before    *httpx.Time `json:"before,omitempty" body:"null filter"`
-	DryRun    bool        `json:"dryRun,omitempty" body:"null"`
-}
-
 var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly, httpx.ByPath,
 	httpx.AnswerBody("purge", purgeQueue), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "queue.purge", Details: "partition prefix before messages partitions timersCancelled dryRun",
 		Effect: "messages timersCancelled"})
 
-func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*wire.QueuePurged, error) {
+func purgeQueue(ctx context.Context, r *httpx.Request, body *wire.PurgeRequest) (*wire.QueuePurged, error) {
 	if body.Timers && body.Partition != nil {
 		return nil, httpx.Invalid(
 			"timers cannot be combined with partition, because it cancels the timers of all partitions")
@@ -72,17 +64,11 @@ func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*wir
 	return &out, err
 }
 
-type skipRequest struct {
-	DeadLetter bool   `json:"deadLetter,omitempty" body:"null"`
-	Offset     *int64 `json:"offset,omitempty" body:"null"`
-	DryRun     bool   `json:"dryRun,omitempty" body:"null"`
-}
-
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip", httpx.ReadWrite,
 	httpx.ByPath, httpx.AnswerBody("skip", skipMessage), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
 
-func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*wire.MessageSkipped, error) {
+func skipMessage(ctx context.Context, r *httpx.Request, body *wire.SkipRequest) (*wire.MessageSkipped, error) {
 	req := admin.SkipRequest{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), state.DefaultPartition),
 		Offset: (*queend.Offset)(body.Offset), DeadLetter: body.DeadLetter, DryRun: body.DryRun,

@@ -9,12 +9,6 @@ import (
 	"queend/internal/queue/erase"
 )
 
-type eraseRequest struct {
-	Partition *string `json:"partition,omitempty" body:"null filter"`
-	Prefix    *string `json:"prefix,omitempty" body:"null filter"`
-	DryRun    bool    `json:"dryRun,omitempty" body:"null"`
-}
-
 var _ = Routes.Add("POST /api/v1/resources/queues/:queue/erase", httpx.AdminOnly, httpx.ByPath,
 	httpx.AnswerBody("erase", eraseQueue), httpx.Strict|httpx.OptionalBody,
 	httpx.Audit{
@@ -22,7 +16,7 @@ var _ = Routes.Add("POST /api/v1/resources/queues/:queue/erase", httpx.AdminOnly
 		Details: "partition prefix erasure partitions messages deadLetters timers results traces dryRun",
 	})
 
-func eraseQueue(ctx context.Context, r *httpx.Request, body *eraseRequest) (*wire.QueueErased, error) {
+func eraseQueue(ctx context.Context, r *httpx.Request, body *wire.EraseRequest) (*wire.QueueErased, error) {
 	prefix, err := prefixOf(body.Partition, body.Prefix)
 	if err != nil {
 		return nil, err

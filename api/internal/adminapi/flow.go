@@ -102,38 +102,28 @@ func getFlow(ctx context.Context, r *httpx.Request) (*flowStatus, error) {
 	return showFlow(status), err
 }
 
-type flowGroups struct {
-	Groups []string `json:"consumerGroups"`
-	Next   *string  `json:"next"` // the value of after for the next page, or null
-}
-
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/flows", httpx.ReadOnly, httpx.ByPath,
 	httpx.Answer("flow", listFlowGroups), httpx.Params("limit:integer after"), httpx.Strict)
 
-func listFlowGroups(ctx context.Context, r *httpx.Request) (*flowGroups, error) {
+func listFlowGroups(ctx context.Context, r *httpx.Request) (*wire.FlowGroups, error) {
 	limit, after := r.Query.Limit(100, 1000), r.Query.Text("after", "")
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
 	groups, more, err := r.Broker.Admin.FlowGroups(ctx, r.Tenant, r.Param("queue"), after, limit)
-	out := &flowGroups{Groups: append([]string{}, groups...)}
+	out := &wire.FlowGroups{Groups: append([]string{}, groups...)}
 	if more {
 		out.Next = &groups[len(groups)-1]
 	}
 	return out, err
 }
 
-type flowDeleted struct {
-	Success bool `json:"success"`
-	Existed bool `json:"existed"`
-}
-
 var _ = Routes.Add("DELETE "+flowPath, httpx.ReadWrite, httpx.ByPath, httpx.Answer("flow", deleteFlow), httpx.Strict,
 	httpx.Audit{Action: "flow.delete", Effect: "existed"})
 
-func deleteFlow(ctx context.Context, r *httpx.Request) (*flowDeleted, error) {
+func deleteFlow(ctx context.Context, r *httpx.Request) (*wire.FlowDeleted, error) {
 	existed, err := r.Broker.Admin.DeleteFlow(ctx, flowTarget(r))
-	return &flowDeleted{true, existed}, err
+	return &wire.FlowDeleted{Success: true, Existed: existed}, err
 }
 
 type flowKey struct {

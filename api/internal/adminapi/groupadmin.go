@@ -6,6 +6,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/api/wire"
 	"queend/internal/queue/consume"
 )
 
@@ -46,14 +47,6 @@ func setSubscription(ctx context.Context, r *httpx.Request, body *subscriptionBo
 	return &subscriptionSet{Success: true, Group: group, At: text, Rows: &rows}, err
 }
 
-type groupDeleted struct {
-	Success    bool    `json:"success"`
-	Group      string  `json:"consumerGroup"`
-	Queue      *string `json:"queueName,omitempty"`
-	Partitions int     `json:"deletedPartitions"`
-	Metadata   bool    `json:"metadataDeleted"`
-}
-
 var deleteGroupAudit = httpx.Audit{Action: "group.delete", Details: "deletedPartitions metadataDeleted"}
 
 var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group", httpx.AdminOnly, httpx.Filtered,
@@ -61,7 +54,7 @@ var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group", httpx.AdminOnly, htt
 var _ = Routes.Add("DELETE /api/v1/consumer-groups/:group/queues/:queue", httpx.AdminOnly, httpx.ByPath,
 	httpx.Answer("delete", deleteGroup), httpx.Params("deleteMetadata:boolean"), deleteGroupAudit)
 
-func deleteGroup(ctx context.Context, r *httpx.Request) (*groupDeleted, error) {
+func deleteGroup(ctx context.Context, r *httpx.Request) (*wire.GroupDeleted, error) {
 	metadata := r.Query.Flag("deleteMetadata", true)
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
@@ -72,5 +65,5 @@ func deleteGroup(ctx context.Context, r *httpx.Request) (*groupDeleted, error) {
 		return nil, err
 	}
 	r.Unchanged = !existed
-	return &groupDeleted{true, group, queue, n, metadata}, nil
+	return &wire.GroupDeleted{Success: true, Group: group, Queue: queue, Partitions: n, Metadata: metadata}, nil
 }

@@ -3,7 +3,6 @@ package adminapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"math"
 	"strconv"
@@ -18,29 +17,6 @@ import (
 // groupParam returns the group in the path. An empty name means queue mode.
 func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), state.QueueMode) }
 
-// GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
-type GroupRow struct {
-	Name              string        `json:"name"`
-	Topics            []string      `json:"topics"`
-	Queue             string        `json:"queueName"`
-	Members           int           `json:"members"`
-	Cursors           int           `json:"partitionCursors"`
-	PartitionsWithLag int           `json:"partitionsWithLag"`
-	TotalLag          int64         `json:"totalLag"`
-	MaxTimeLag        int64         `json:"maxTimeLag"`
-	State             string        `json:"state"`
-	Storage           string        `json:"storage"`
-	Mode              string        `json:"subscriptionMode"`
-	Since             *wire.Instant `json:"subscriptionTimestamp"`
-	Created           wire.Instant  `json:"subscriptionCreatedAt"`
-	Conflation        bool          `json:"conflation"`
-	Consumers         int           `json:"consumers"` // parked pops; members counts cursors
-
-	// The filter as text, and in the list form. Only the latter can express every filter.
-	Where      string          `json:"where,omitempty"`
-	Conditions json.RawMessage `json:"whereConditions,omitempty"`
-}
-
 var _ = Routes.Add("GET /api/v1/consumer-groups", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listGroups),
 	httpx.PageParams)
 
@@ -48,23 +24,25 @@ func listGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
 	r.Stream("consumer groups", func(ctx context.Context, o *httpx.Output) error {
 		o.Text("[")
+		rowOf := func(g *inspect.GroupRow) *wire.GroupRow { return groupRowOf(b.Clock(), g) }
 		err := b.Query.ScanConsumerGroups(ctx, tenant, page, func(rows []inspect.GroupRow) error {
-			return httpx.EncodeEach(o, rows, func(g *inspect.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
+			return httpx.EncodeEach(o, rows, rowOf)
 		})
 		o.Text("]")
 		return err
 	})
 }
 
-func groupRowOf(clock broker.Clock, g *inspect.GroupRow) *GroupRow {
-	row := &GroupRow{
-		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
-		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / state.Second,
-		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.InstantOf(clock, g.Created),
-		Conflation: g.Conflation, Consumers: g.Consumers, Where: g.Where, Conditions: json.RawMessage(g.Conditions),
+func groupRowOf(clock broker.Clock, g *inspect.GroupRow) *wire.GroupRow {
+	row := &wire.GroupRow{
+		Name: g.Group, Topics: []string{g.Queue}, QueueName: g.Queue, Members: g.Cursors, PartitionCursors: g.Cursors,
+		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: float64(g.MaxTimeLag / state.Second),
+		State: string(g.State), Storage: "segments", SubscriptionMode: g.Mode,
+		CreatedAt: httpx.InstantOf(clock, g.Created).String(), Conflation: g.Conflation, Consumers: g.Consumers,
+		Where: g.Where, WhereConditions: wire.JSONText(g.Conditions),
 	}
 	if g.Since >= 0 {
-		row.Since = new(httpx.InstantOf(clock, g.Since))
+		row.SubscriptionTimestamp = new(httpx.InstantOf(clock, g.Since).Time().Format(wire.LayoutMillis))
 	}
 	return row
 }

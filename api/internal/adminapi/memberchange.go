@@ -17,11 +17,6 @@ import (
 	"queend/internal/engine"
 )
 
-type membershipChanged struct {
-	OK         bool            `json:"ok"`
-	Membership wire.Membership `json:"membership"`
-}
-
 // addChange declares a route that changes the cluster. Its handler also gets what is invalid about the request,
 // because changeCluster gives some other refusals precedence.
 func addChange[B any](name, action string, handler func(r *httpx.Request, body *B, invalid error)) struct{} {
@@ -34,7 +29,7 @@ func addChange[B any](name, action string, handler func(r *httpx.Request, body *
 		handler(r, body, invalid)
 	}
 	return Routes.Add(name, httpx.AdminOnly, httpx.BrokerWide,
-		httpx.Handler{Serve: serve, Body: *new(B), Response: &membershipChanged{}},
+		httpx.Handler{Serve: serve, Body: *new(B), Response: &wire.MembershipChanged{}},
 		httpx.Steers|httpx.Strict|httpx.OptionalBody|httpx.NullBody, httpx.Params("timeoutMs:integer"),
 		httpx.TraitsFunc(membershipTraits), httpx.Audit{Action: action})
 }
@@ -164,7 +159,7 @@ func changeCluster(r *httpx.Request, invalid error, details map[string]any, chan
 		refuseChange(r, err)
 		return
 	}
-	r.Respond(fasthttp.StatusOK, membershipChanged{true, after})
+	r.Respond(fasthttp.StatusOK, wire.MembershipChanged{OK: true, Membership: after})
 }
 
 func changeTimeout(r *httpx.Request) (time.Duration, error) {

@@ -13,37 +13,10 @@ import (
 	"queend/internal/timer"
 )
 
-// queueSegments counts a queue's segment files and its messages.
-type queueSegments struct {
-	Segments int   `json:"segments"`
-	Messages int64 `json:"messages"`
-}
-
-// queueRow is a queue in GET /api/v1/resources/queues (docs/rules/rules.md, S5).
-type queueRow struct {
-	ID            string        `json:"id"`
-	Name          string        `json:"name"`
-	Namespace     string        `json:"namespace"`
-	Task          string        `json:"task"`
-	Created       wire.Instant  `json:"createdAt"`
-	Partitions    int           `json:"partitions"`
-	RetainedBytes int64         `json:"retainedBytes"`
-	Segments      queueSegments `json:"segments"`
-	Messages      struct {
-		Total      int64 `json:"total"`
-		Pending    int64 `json:"pending"`
-		Processing int64 `json:"processing"`
-	} `json:"messages"`
-}
-
-type queuesPage struct {
-	Queues []queueRow `json:"queues"`
-}
-
 var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("queues", listQueues),
 	httpx.Params("queue namespace task")+httpx.PageParams)
 
-func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
+func listQueues(ctx context.Context, r *httpx.Request) (*wire.QueuesPage, error) {
 	filter := r.QueueQuery()
 	filter.Page = r.Query.OptionalPage()
 	if err := r.Query.Err(); err != nil {
@@ -53,37 +26,19 @@ func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]queueRow, len(found))
+	rows := make([]wire.QueueRow, len(found))
 	for i := range found {
 		q := &found[i]
-		rows[i] = queueRow{
-			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task, Created: httpx.InstantOf(r.Clock(), q.Created),
-			Partitions: q.Partitions, RetainedBytes: q.RetainedBytes, Segments: queueSegments{q.Segments, q.Counts.Total},
+		rows[i] = wire.QueueRow{
+			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task,
+			CreatedAt: httpx.InstantOf(r.Clock(), q.Created).String(), Partitions: int64(q.Partitions),
+			RetainedBytes: q.RetainedBytes,
+			Segments:      wire.QueueSegments{Segments: q.Segments, Messages: q.Counts.Total},
 		}
 		m := &rows[i].Messages
 		m.Total, m.Pending, m.Processing = q.Counts.Total, q.Counts.Pending, q.Counts.Processing
 	}
-	return &queuesPage{rows}, nil
-}
-
-// QueueDetailHead has the members before "partitions" in GET /api/v1/resources/queues/:queue.
-type QueueDetailHead struct {
-	ID        string       `json:"id"`
-	Name      string       `json:"name"`
-	Namespace string       `json:"namespace"`
-	Task      string       `json:"task"`
-	Created   wire.Instant `json:"createdAt"`
-	Options   Options      `json:"options"`
-
-	Annotations map[string]string `json:"annotations,omitempty"`
-}
-
-// QueueDetailTotals has the members after "partitions".
-type QueueDetailTotals struct {
-	Totals         wire.Counts `json:"totals"`
-	RetainedBytes  int64       `json:"retainedBytes"`
-	OffloadedBytes int64       `json:"offloadedBytes,omitempty"`
-	Segments       int         `json:"segments"`
+	return &wire.QueuesPage{Queues: rows}, nil
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDetail),
@@ -96,7 +51,10 @@ func queueDetail(r *httpx.Request) {
 		d, err := b.Query.ScanQueue(ctx, tenant, name, &page, func(d *inspect.QueueDetail) error {
 			if !begun {
 				begun = true
-				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options, d.Annotations})
+				o.Open(wire.QueueDetailHead{
+					ID: d.ID.String(), Name: d.Name, Namespace: d.Namespace, Task: d.Task, Annotations: d.Annotations,
+					CreatedAt: httpx.InstantOf(b.Clock(), d.Created).String(), Options: appendOptions(nil, d.Options),
+				})
 				o.Text(`,"partitions":[`)
 			}
 			return httpx.AppendEach(o, d.Partitions, httpx.WithClock(b.Clock(), appendQueuePartition))
@@ -105,7 +63,10 @@ func queueDetail(r *httpx.Request) {
 			return err
 		}
 		o.Text("]")
-		o.Close(QueueDetailTotals{CountsOf(d.Counts), d.RetainedBytes, d.OffloadedBytes, d.Segments})
+		o.Close(wire.QueueDetailTotals{
+			Totals: CountsOf(d.Counts), RetainedBytes: d.RetainedBytes, OffloadedBytes: d.OffloadedBytes,
+			Segments: d.Segments,
+		})
 		return nil
 	})
 }
@@ -113,12 +74,6 @@ func queueDetail(r *httpx.Request) {
 func appendQueuePartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
 	return ClosePartition(AppendCounts(OpenPartition(dst, clock, p), "stats", &p.Counts, true), clock, p)
 }
-
-// Options are the options of a queue, in the order in which responses list them.
-type Options []state.OptionValue
-
-// MarshalJSON writes them as an object.
-func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
 
 var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Answer("overview", overview))
 
@@ -220,25 +175,17 @@ func busyPartitions(ctx context.Context, r *httpx.Request) (*busyPartitionsPage,
 	return &busyPartitionsPage{rows}, nil
 }
 
-type queueDeleted struct {
-	Deleted bool   `json:"deleted"`
-	Queue   string `json:"queue"`
-	Existed bool   `json:"existed"`
-	Message string `json:"message,omitempty"`
-	wire.QueueTimers
-}
-
 var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath,
 	httpx.Answer("delete", deleteQueue), httpx.Params("timers:boolean"),
 	httpx.Audit{Action: "queue.delete", Details: "timersCancelled", Effect: "existed timersCancelled"})
 
 // deleteQueue follows docs/rules/rules.md, S5.
-func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
+func deleteQueue(ctx context.Context, r *httpx.Request) (*wire.QueueDeleted, error) {
 	timers := r.Query.Flag("timers", false)
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
-	out := queueDeleted{Queue: r.Param("queue")}
+	out := wire.QueueDeleted{Queue: r.Param("queue")}
 	if timers {
 		thaw := r.Broker.Engine.Freeze(state.QueueKey{Tenant: r.Tenant, Name: out.Queue})
 		defer thaw()

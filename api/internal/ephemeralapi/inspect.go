@@ -5,26 +5,21 @@ import (
 	"math"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/ephemeral"
 )
 
 type ephemeralQueue struct {
-	Queue      string           `json:"queue"`
-	Tier       string           `json:"tier" enum:"declared implicit"`
-	Depth      int64            `json:"depth"`
-	Bytes      int64            `json:"bytes"`
-	Partitions int              `json:"partitions"`
-	Groups     int              `json:"groups"`
-	Drops      ephemeralDrops   `json:"drops"`
-	Options    ephemeralOptions `json:"options"`
-}
-
-type ephemeralDrops struct {
-	Bounds int64 `json:"bounds"`
-	TTL    int64 `json:"ttl"`
-	Retry  int64 `json:"retry"`
+	Queue      string              `json:"queue"`
+	Tier       string              `json:"tier" enum:"declared implicit"`
+	Depth      int64               `json:"depth"`
+	Bytes      int64               `json:"bytes"`
+	Partitions int                 `json:"partitions"`
+	Groups     int                 `json:"groups"`
+	Drops      wire.EphemeralDrops `json:"drops"`
+	Options    ephemeralOptions    `json:"options"`
 }
 
 // EphemeralQueues is the listing of queues. It is written in pieces.
@@ -63,7 +58,8 @@ func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 				return err
 			}
 			o.Value(ephemeralQueue{
-				q.Name, tier(q.Declared), q.Depth, q.Bytes, q.Partitions, q.Groups, ephemeralDrops(q.Drops), optionsInForce(&q.Options),
+				q.Name, tier(q.Declared), q.Depth, q.Bytes, q.Partitions, q.Groups, wire.EphemeralDrops(q.Drops),
+				optionsInForce(&q.Options),
 			})
 			end.Count++
 			end.CellBytes += q.Memory
@@ -78,28 +74,16 @@ func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 }
 
 type ephemeralDepth struct {
-	Queue             string               `json:"queue"`
-	Group             *string              `json:"group"`
-	Tier              string               `json:"tier" enum:"declared implicit"`
-	Pending           int64                `json:"pending"`
-	PartitionsPending int                  `json:"partitionsPending"`
-	Bytes             int64                `json:"bytes"`
-	Partitions        []ephemeralPartition `json:"partitions"`
-	Groups            []ephemeralGroup     `json:"groups"`
-	Truncated         bool                 `json:"truncated"`
-	Options           ephemeralOptions     `json:"options"`
-}
-
-type ephemeralPartition struct {
-	Name    string `json:"partition"`
-	Pending int64  `json:"pending"`
-	Bytes   int64  `json:"bytes"`
-}
-
-type ephemeralGroup struct {
-	Name    string `json:"group"`
-	Pending int64  `json:"pending"`
-	Skipped int64  `json:"skipped"`
+	Queue             string                    `json:"queue"`
+	Group             *string                   `json:"group"`
+	Tier              string                    `json:"tier" enum:"declared implicit"`
+	Pending           int64                     `json:"pending"`
+	PartitionsPending int                       `json:"partitionsPending"`
+	Bytes             int64                     `json:"bytes"`
+	Partitions        []wire.EphemeralPartition `json:"partitions"`
+	Groups            []wire.EphemeralGroup     `json:"groups"`
+	Truncated         bool                      `json:"truncated"`
+	Options           ephemeralOptions          `json:"options"`
 }
 
 var _ = Routes.Add("GET /api/v1/ephemeral/queues/:queue/depth", httpx.ReadOnly, httpx.ByPath,
@@ -121,17 +105,17 @@ func depth(ctx context.Context, r *httpx.Request) (*ephemeralDepth, error) {
 func depthPage(queue string, group *string, d *ephemeral.Depth) *ephemeralDepth {
 	page := &ephemeralDepth{
 		Queue: queue, Group: group, Tier: tier(d.Declared), Pending: d.Pending, Bytes: d.Bytes, Truncated: d.Truncated,
-		Partitions: make([]ephemeralPartition, len(d.Partitions)), Groups: make([]ephemeralGroup, len(d.Groups)),
-		Options: optionsInForce(&d.Options),
+		Partitions: make([]wire.EphemeralPartition, len(d.Partitions)),
+		Groups:     make([]wire.EphemeralGroup, len(d.Groups)), Options: optionsInForce(&d.Options),
 	}
 	for i, p := range d.Partitions {
-		page.Partitions[i] = ephemeralPartition(p)
+		page.Partitions[i] = wire.EphemeralPartition(p)
 		if p.Pending > 0 {
 			page.PartitionsPending++
 		}
 	}
 	for i, g := range d.Groups {
-		page.Groups[i] = ephemeralGroup(g)
+		page.Groups[i] = wire.EphemeralGroup(g)
 	}
 	return page
 }

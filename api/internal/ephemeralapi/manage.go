@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
+	"queend/api/wire"
 	"queend/internal/broker"
 )
 
@@ -39,60 +40,41 @@ type ephemeralResetBody struct {
 	Queue string `json:"queue" body:"required"`
 }
 
-type ephemeralReset struct {
-	Queue   string `json:"queue"`
-	Dropped int64  `json:"dropped"`
-}
-
 var _ = Routes.Add("POST /api/v1/ephemeral/reset", httpx.ReadWrite, httpx.ByHandler,
 	httpx.Answer("reset", reset).Reading(ephemeralResetBody{}), httpx.Strict,
 	httpx.Audit{Action: "ephemeral.reset", Details: "queue dropped", Effect: "dropped"})
 
-func reset(_ context.Context, r *httpx.Request) (*ephemeralReset, error) {
+func reset(_ context.Context, r *httpx.Request) (*wire.EphemeralReset, error) {
 	var body ephemeralResetBody
 	if err := decode(r, &body, &body.Queue); err != nil {
 		return nil, err
 	}
 	dropped, err := broker.EphemeralOf(r.Broker).Reset(r.Tenant, body.Queue)
-	return &ephemeralReset{body.Queue, dropped}, err
-}
-
-type ephemeralDeleted struct {
-	Queue    string `json:"queue"`
-	Deleted  bool   `json:"deleted"`
-	Declared bool   `json:"declared"`
+	return &wire.EphemeralReset{Queue: body.Queue, Dropped: dropped}, err
 }
 
 var _ = Routes.Add("DELETE /api/v1/ephemeral/queue/:queue", httpx.ReadWrite, httpx.ByPath,
 	httpx.Answer("delete", deleteQueue), httpx.Strict|httpx.Awaits,
 	httpx.Audit{Action: "ephemeral.delete", Details: "declared", Effect: "deleted"})
 
-func deleteQueue(ctx context.Context, r *httpx.Request) (*ephemeralDeleted, error) {
+func deleteQueue(ctx context.Context, r *httpx.Request) (*wire.EphemeralDeleted, error) {
 	queue := r.Param("queue")
 	deleted, declared, err := broker.EphemeralOf(r.Broker).Delete(ctx, r.Tenant, queue)
 	r.Unchanged = err == nil && !declared && !r.ByOperator() // an application that deletes its inbox (E21)
-	return &ephemeralDeleted{queue, deleted, declared}, err
-}
-
-type ephemeralSwitch struct {
-	Enabled bool `json:"ephemeralEnabled"`
+	return &wire.EphemeralDeleted{Queue: queue, Deleted: deleted, Declared: declared}, err
 }
 
 var _ = Routes.Add("GET /api/v1/system/ephemeral", httpx.AdminOnly, httpx.BrokerWide,
 	httpx.Answer("switch", getSwitch), httpx.Awaits)
 
-func getSwitch(ctx context.Context, r *httpx.Request) (*ephemeralSwitch, error) {
+func getSwitch(ctx context.Context, r *httpx.Request) (*wire.EphemeralSwitch, error) {
 	enabled, err := broker.EphemeralOf(r.Broker).Enabled(), r.Broker.Confirm(ctx)
-	return &ephemeralSwitch{enabled}, err
-}
-
-type ephemeralSwitchBody struct {
-	Enabled bool `json:"enabled" body:"required"`
+	return &wire.EphemeralSwitch{Enabled: enabled}, err
 }
 
 var _ = Routes.Add("POST /api/v1/system/ephemeral", httpx.AdminOnly, httpx.BrokerWide,
 	httpx.AnswerBody("switch", setSwitch), httpx.Awaits, httpx.Audit{Action: "maintenance.ephemeral", Details: "enabled"})
 
-func setSwitch(ctx context.Context, r *httpx.Request, body *ephemeralSwitchBody) (*ephemeralSwitch, error) {
-	return &ephemeralSwitch{body.Enabled}, broker.EphemeralOf(r.Broker).SetEnabled(ctx, body.Enabled)
+func setSwitch(ctx context.Context, r *httpx.Request, body *wire.EphemeralSwitchBody) (*wire.EphemeralSwitch, error) {
+	return &wire.EphemeralSwitch{Enabled: body.Enabled}, broker.EphemeralOf(r.Broker).SetEnabled(ctx, body.Enabled)
 }

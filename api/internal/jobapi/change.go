@@ -19,23 +19,18 @@ type progressRequest struct {
 	Progress json.RawMessage `json:"progress" body:"required"`
 }
 
-type progressStored struct {
-	Success   bool `json:"success"`
-	Cancelled bool `json:"cancelled"` // the worker should stop
-}
-
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/progress", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("progress", setProgress), httpx.Awaits|httpx.Strict, selectorParams)
 
 // setProgress follows rule J4.
-func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (*progressStored, error) {
+func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (*wire.ProgressStored, error) {
 	scope, ref, err := body.target(r)
 	if err != nil {
 		return nil, err
 	}
 	report := job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID, Progress: body.Progress}
 	cancelled, err := r.Broker.Jobs.SetProgress(ctx, report)
-	return &progressStored{true, cancelled}, err
+	return &wire.ProgressStored{Success: true, Cancelled: cancelled}, err
 }
 
 type logRequest struct {
@@ -70,23 +65,19 @@ func (lines *logLines) Decode(f httpx.Field) error {
 	})
 }
 
-type logStored struct {
-	progressStored
-	Stored int `json:"stored"` // the first so many lines; the others are cut
-}
-
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/log", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("log", addLog), httpx.Awaits|httpx.Strict, selectorParams)
 
 // addLog follows rule J10.
-func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*logStored, error) {
+func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*wire.LogStored, error) {
 	scope, ref, err := body.target(r)
 	if err != nil {
 		return nil, err
 	}
 	stored, cancelled, err := r.Broker.Jobs.Log(ctx, job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID},
 		body.Lines)
-	return &logStored{progressStored{true, cancelled}, stored}, err
+	progress := wire.ProgressStored{Success: true, Cancelled: cancelled}
+	return &wire.LogStored{ProgressStored: progress, Stored: stored}, err
 }
 
 // cancelledJob is the job for the first group that it was cancelled for, or else for the first of all.

@@ -120,14 +120,10 @@ func (ids *jobIDs) Decode(f httpx.Field) error {
 	})
 }
 
-type jobList struct {
-	Jobs []wire.Job `json:"jobs"`
-}
-
 var _ = Routes.Add("POST /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.AnswerBody("jobs", getJobs),
 	httpx.Awaits|httpx.Strict, lookUpParams, httpx.TraitsFunc(lookUpTraits))
 
-func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, error) {
+func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*wire.JobList, error) {
 	scope, common, err := body.target(r)
 	if err != nil {
 		return nil, err
@@ -136,19 +132,14 @@ func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, 
 		body.IDs[i].Partition = cmp.Or(body.IDs[i].Partition, common.Partition)
 	}
 	found, err := lookUp(r, job.Query{Scope: scope, Jobs: body.IDs})
-	return &jobList{jobsOf(scope.Queue, found)}, err
-}
-
-type foundJobs struct {
-	Jobs    []wire.Job `json:"jobs"`
-	Partial bool       `json:"partial,omitempty"` // the search has stopped at a limit
+	return &wire.JobList{Jobs: jobsOf(scope.Queue, found)}, err
 }
 
 var _ = Routes.Add("GET /api/v1/jobs", httpx.ReadOnly, httpx.Filtered, httpx.Answer("jobs", findJobs),
 	httpx.Strict, httpx.Params("id"))
 
 // findJobs follows rule J1.
-func findJobs(ctx context.Context, r *httpx.Request) (*foundJobs, error) {
+func findJobs(ctx context.Context, r *httpx.Request) (*wire.FoundJobs, error) {
 	id := r.Query.Text("id", "")
 	if id == "" {
 		r.Query.Reject("id", "required")
@@ -157,7 +148,7 @@ func findJobs(ctx context.Context, r *httpx.Request) (*foundJobs, error) {
 		return nil, err
 	}
 	all, partial, err := r.Broker.Jobs.Search(ctx, r.Tenant, []byte(id))
-	found := &foundJobs{Jobs: make([]wire.Job, len(all)), Partial: partial}
+	found := &wire.FoundJobs{Jobs: make([]wire.Job, len(all)), Partial: partial}
 	for i := range all {
 		found.Jobs[i] = jobOf(all[i].Queue, &all[i].Job)
 	}

@@ -25,19 +25,13 @@ func search(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	return pageOf(ctx, r, q)
 }
 
-type timerSelection struct {
-	Prefix string      `json:"prefix,omitempty" body:"null filter"`
-	Before *httpx.Time `json:"before,omitempty" body:"null filter"`
-	DryRun bool        `json:"dryRun,omitempty" body:"null"`
-}
-
 var _ = Routes.Add("POST /api/v1/resources/timers/:queue/cancel", httpx.AdminOnly, httpx.ByPath,
 	httpx.AnswerBody("timers", cancelMany), httpx.Strict|httpx.OptionalBody, httpx.FamilyTimers,
 	httpx.Audit{Action: "timer.purge", Details: "prefix before cancelled dryRun", Effect: "cancelled"})
 
 // cancelMany cancels the selected timers of a queue (T30). Its route is not a DELETE of the queue's timers,
 // because the cancel of one timer would become that if its key were empty.
-func cancelMany(ctx context.Context, r *httpx.Request, body *timerSelection) (*wire.TimersCancelled, error) {
+func cancelMany(ctx context.Context, r *httpx.Request, body *wire.TimerSelection) (*wire.TimersCancelled, error) {
 	s := timer.Selection{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: body.Prefix, Before: (*int64)(body.Before),
 		DryRun: body.DryRun,
@@ -64,16 +58,12 @@ type timerFired struct {
 	DeliverAt string `json:"deliverAt,omitempty"` // the next slot of a recurring timer
 }
 
-type timerToFire struct {
-	Key string `json:"timerKey" body:"null"`
-}
-
 var _ = Routes.Add("POST /api/v1/resources/timers/:queue/fire", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("timers", fire), httpx.Strict, httpx.FamilyTimers,
 	httpx.Audit{Action: "timer.fire", Details: "timerKey status messageId"})
 
 // fire follows rule T31.
-func fire(ctx context.Context, r *httpx.Request, body *timerToFire) (*timerFired, error) {
+func fire(ctx context.Context, r *httpx.Request, body *wire.TimerToFire) (*timerFired, error) {
 	out := timerFired{Status: "duplicate", Queue: r.Param("queue"), Key: body.Key}
 	if out.Key == "" {
 		return nil, httpx.Invalid("timerKey is required")

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"queend/api/wire"
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/state"
@@ -93,7 +94,7 @@ func (o options) hasDefault(name string) bool {
 }
 
 func (q *queueSetup) addGroup(g *client.Group) {
-	s := &groupSetup{Start: g.SubscriptionTimestamp, Where: g.Where}
+	s := &groupSetup{Start: wire.OrZero(g.SubscriptionTimestamp), Where: g.Where}
 	if known := q.Groups[g.Name]; known != nil {
 		s.Flow = known.Flow
 	}

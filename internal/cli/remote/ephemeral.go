@@ -74,7 +74,7 @@ func ephemeralShowCommand(c *command.Console) *cli.Command {
 		if !r.JSON && len(depth.Groups) > 0 {
 			t := r.NewTable(ephemeralGroupColumns)
 			for _, g := range depth.Groups {
-				t.Row(g.Group, g.Pending, command.Highlight(command.Yellow, g.Skipped))
+				t.Row(g.Name, g.Pending, command.Highlight(command.Yellow, g.Skipped))
 			}
 			t.Flush()
 		}
