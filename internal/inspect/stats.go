@@ -25,12 +25,11 @@ type Stats struct {
 	Leases                     int // leases in use, possibly expired
 	DeadLetters                int
 	Log                        log.Stats
-	LogLast, LogDurable        queend.LSN
+	LogLast                    queend.LSN
 	Storage                    store.StorageStats
 	Admission                  engine.AdmissionStats
 	Spool                      admin.MaintenanceStatus
 	Health                     Health
-	Sync                       log.SyncMode
 	BootTime                   int64 // duration of startup, microseconds
 
 	OpenJobsBytes, MaxOpenJobsBytes int64 // the memory that open jobs count for, and its bound
@@ -39,8 +38,8 @@ type Stats struct {
 // Stats does not wait for the log.
 func (svc *Telemetry) Stats() Stats {
 	s := Stats{
-		Counters: svc.traffic.Meters.Counters(), Log: svc.engine.Log.Stats(), LogLast: svc.engine.Log.Last(), LogDurable: svc.engine.Log.Durable(),
-		Admission: svc.engine.Admission.Stats(), Spool: svc.admin.SpoolStatus(), Health: svc.Health(), Sync: svc.engine.Config.Sync,
+		Counters: svc.traffic.Meters.Counters(), Log: svc.engine.Log.Stats(), LogLast: svc.engine.Log.Last(),
+		Admission: svc.engine.Admission.Stats(), Spool: svc.admin.SpoolStatus(), Health: svc.Health(),
 		BootTime: svc.BootTime,
 	}
 	svc.engine.Locked(func() {
@@ -72,7 +71,6 @@ type QueueStats struct {
 	Namespace, Task string
 	Partitions      int
 	Parked          int // waiting pops
-	Ready           int // entries in ready queues, stale ones included
 	DeadLetters     int
 	// Last is the newest completed minute, or else the current one; nil after maxIdle.
 	Last *traffic.TrafficPoint
@@ -108,7 +106,6 @@ func statsOf(q *state.Queue, now int64) QueueStats {
 	}
 	for _, g := range q.Groups {
 		s.Parked += delivery.CountParked(g)
-		s.Ready += delivery.CountReady(g)
 	}
 	minutes := traffic.Of(q).Minutes
 	n := len(minutes)

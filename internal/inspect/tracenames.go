@@ -180,12 +180,6 @@ func (c *traceCatalog) forget(below queend.Offset) {
 	}
 }
 
-// TracePage is a page of traces with the total count.
-type TracePage struct {
-	Traces []Trace
-	Total  int
-}
-
 // ScanTracesByName visits a page of the traces with a name, newest first, until visit fails.
 func (svc *Telemetry) ScanTracesByName(ctx context.Context, tenant queend.ID, name string, limit, offset int, visit func(*Trace) error) (total int, err error) {
 	p, at, total, err := svc.tracesNamed(tenant, engine.ScopeOf(ctx), name, limit, offset)

@@ -125,11 +125,17 @@ func TracesOf(
 	return all, err
 }
 
+// TracePage is a page of traces with the total count.
+type TracePage struct {
+	Traces []inspect.Trace
+	Total  int
+}
+
 // TracesByName returns a page of the traces with a name, the newest first.
 // See ScanTracesByName for large traces.
 func TracesByName(
 	ctx context.Context, svc *inspect.Telemetry, tenant queend.ID, name string, limit, offset int,
-) (page inspect.TracePage, err error) {
+) (page TracePage, err error) {
 	page.Traces = []inspect.Trace{}
 	page.Total, err = svc.ScanTracesByName(ctx, tenant, name, limit, offset, collectTraces(&page.Traces))
 	return page, err

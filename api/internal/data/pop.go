@@ -369,7 +369,7 @@ func appendPop(dst []byte, clock broker.Clock, req *consume.PopRequest, res *con
 		dst = httpx.AppendBool(dst, "filtered", true)
 	}
 	if a := res.Autopilot; a != nil {
-		dst = fmt.Appendf(dst, `,"autopilot":{"partitions":%d,"batch":%d,"waitMs":%d}`, a.Partitions, a.Batch, a.WaitMS)
+		dst = fmt.Appendf(dst, `,"autopilot":{"partitions":%d,"batch":%d,"waitMs":0}`, a.Partitions, a.Batch)
 	}
 	return append(dst, '}')
 }

@@ -122,7 +122,7 @@ func appendTxnResult(dst []byte, i int, t *consume.TxnResult) []byte {
 		}
 		return append(dst, '}')
 	}
-	dst = httpx.AppendTextIf(dst, "error", t.Error != "", t.Error)
+	dst = append(dst, `,"error":null`...)
 	return append(httpx.AppendBool(dst, "dlq", t.DLQ), '}')
 }
 

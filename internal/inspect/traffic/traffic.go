@@ -88,7 +88,6 @@ func Since(points []TrafficPoint, from int64) []TrafficPoint {
 type Meters struct {
 	PushRequests, PushMessages atomic.Uint64
 	PopRequests, PopMessages   atomic.Uint64
-	PopEmpty                   atomic.Uint64
 	AckRequests, AckMessages   atomic.Uint64
 	PopWildcard, PopTargeted   atomic.Uint64
 	FillWaits, FillMicros      atomic.Uint64
@@ -98,7 +97,6 @@ type Meters struct {
 type Counters struct {
 	PushRequests, PushMessages uint64
 	PopRequests, PopMessages   uint64
-	PopEmpty                   uint64
 	AckRequests, AckMessages   uint64
 	PopWildcard, PopTargeted   uint64 // pops without and with a partition
 	FillWaits, FillMicros      uint64 // waits for a batch to fill (R52), and their duration
@@ -107,7 +105,7 @@ type Counters struct {
 func (m *Meters) Counters() Counters {
 	return Counters{
 		PushRequests: m.PushRequests.Load(), PushMessages: m.PushMessages.Load(),
-		PopRequests: m.PopRequests.Load(), PopMessages: m.PopMessages.Load(), PopEmpty: m.PopEmpty.Load(),
+		PopRequests: m.PopRequests.Load(), PopMessages: m.PopMessages.Load(),
 		AckRequests: m.AckRequests.Load(), AckMessages: m.AckMessages.Load(),
 		PopWildcard: m.PopWildcard.Load(), PopTargeted: m.PopTargeted.Load(),
 		FillWaits: m.FillWaits.Load(), FillMicros: m.FillMicros.Load(),

@@ -145,7 +145,6 @@ func deliveredFrom(p *state.Partition) DeliveredFrom {
 type AutopilotChoice struct {
 	Partitions int
 	Batch      int
-	WaitMS     int64
 }
 
 // PopResult is the result of a pop.

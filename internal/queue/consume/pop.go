@@ -397,8 +397,6 @@ func (svc *Service) countPop(p *popPlan) {
 	m.PopRequests.Add(1)
 	if n := len(p.result.Messages); n > 0 {
 		m.PopMessages.Add(uint64(n))
-	} else {
-		m.PopEmpty.Add(1)
 	}
 	if p.req.Pinned {
 		m.PopTargeted.Add(1)

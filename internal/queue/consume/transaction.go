@@ -362,7 +362,6 @@ type TxnResult struct {
 	Queue     string
 	Duplicate bool
 	DLQ       bool
-	Error     string
 	Partition string // of a push, if the broker has chosen it (P1)
 }
 
