@@ -7,6 +7,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend"
 	"queend/internal/engine"
 	"queend/internal/job"
 	"queend/internal/queue/admin"
@@ -176,6 +177,18 @@ func TestJ11_ReplaceNeedsAnIDAndAJobQueue(t *testing.T) {
 		assert.ErrorContains(t, err, "replace needs")
 	}
 	r.states("a=")
+}
+
+func TestJ11_ReplaceLeavesARecurringTimerAlone(t *testing.T) {
+	r := newPoolRig(t)
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("a"), Payload: []byte("1"), Cron: "0 3 * * *"})
+	it := version("2", "replace")
+	it.TxnID = queend.SlotTxn(it.TxnID, r.peekTimer("k").DeliverAt)
+	r.states(string(it.TxnID) + "=scheduled")
+	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{it})
+	assert.Check(t, r.peekTimer("k") != nil)
+	r.wantCode(err, engine.CodeConflict)
+	r.runAll("")
 }
 
 func TestJ11_EachFiringOfATimerThatFollowsIsAJob(t *testing.T) {

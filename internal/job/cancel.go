@@ -98,7 +98,7 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 
 func (r *reader) checkCancel(all []status, timers []state.ScheduledJob) error {
 	for i := range timers {
-		if err := checkOnce(&timers[i]); err != nil {
+		if err := outcome.CheckOnce(&timers[i]); err != nil {
 			return err
 		}
 		if key := timerCancelKey(all[0].group, &timers[i]); r.scope.Group != "" && !key.Fits() {
@@ -113,14 +113,6 @@ func (r *reader) checkCancel(all []status, timers []state.ScheduledJob) error {
 		}
 	}
 	return r.svc.engine.Memory.CheckReserve(r.scope.Queue)
-}
-
-// checkOnce refuses to change one firing of a recurring timer.
-func checkOnce(t *state.ScheduledJob) error {
-	if t.Message.Cron == "" {
-		return nil
-	}
-	return conflict("the job is the next one of the recurring timer %.200q; cancel or fire that timer instead", t.Name)
 }
 
 // cancelMessages adds an annotation for each message of the statuses, and takes it out of the line of its group.

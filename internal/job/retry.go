@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"queend/internal/engine"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
@@ -57,7 +58,7 @@ func (r *reader) revive(v *status, producer *string) error {
 	case v.State == Retrying:
 		return nil
 	case v.State == Scheduled:
-		if err := checkOnce(v.timer); err != nil {
+		if err := outcome.CheckOnce(v.timer); err != nil {
 			return err
 		}
 		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.Timer)

@@ -3,9 +3,11 @@ package outcome
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
@@ -164,6 +166,15 @@ func (r *Reader) Scheduled(q state.QueueKey, home string, id []byte, unhashed ..
 		return cmp.Compare(a.FiresAt(offset), b.FiresAt(offset))
 	})
 	return all
+}
+
+// CheckOnce refuses to change one firing of a recurring timer.
+func CheckOnce(t *state.ScheduledJob) error {
+	if t.Message.Cron == "" {
+		return nil
+	}
+	const text = "the job is the next one of the recurring timer %.200q; cancel or fire that timer instead"
+	return engine.Refuse(engine.CodeConflict, fmt.Sprintf(text, t.Name))
 }
 
 // LoadTimer reads the body of a timer.

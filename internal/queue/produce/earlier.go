@@ -201,6 +201,9 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 			return true
 		case it.Replace:
 			found.keepWhatItReplaces()
+			for i := range found.timers {
+				x.Err = cmp.Or(x.Err, outcome.CheckOnce(&found.timers[i]))
+			}
 		case !it.follows && x.isDuplicate(&found, hasName, out):
 			return true
 		}
