@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -16,6 +17,7 @@ import (
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/store"
 	"queend/test/shortcut"
 )
 
@@ -345,4 +347,48 @@ func TestAClusterThatIsNotUpgradedRefusesATakeOverJ12(t *testing.T) {
 		_, err = older.TakeOver(rec, e.State.Queue(state.DefaultTenant, "q"), "mailer", false)
 	})
 	assert.ErrorContains(t, err, "queend cluster upgrade")
+}
+
+// The race detector finds a report that reads the name of a group or of its dead letter without the lock.
+func TestReportsMayRunDuringATakeOverJ12(t *testing.T) {
+	t.Parallel()
+	tenant := state.DefaultTenant
+	for name, report := range map[string]func(*rig) error{
+		"groups": func(r *rig) error {
+			_, err := shortcut.ConsumerGroups(r.Context(), r.b.Query, tenant)
+			return err
+		},
+		"lag": func(r *rig) error {
+			rows, _, err := r.b.Query.LaggingPage(r.Context(), tenant, 0, store.Page{})
+			if err == nil {
+				_ = slices.Collect(rows)
+			}
+			return err
+		},
+		"gauges": func(r *rig) error {
+			change := []produce.PushItem{{Queue: "q", Payload: []byte("1")}} // or the last measurement would do
+			_, err := r.b.Producer.Push(r.Context(), nil, tenant, nil, change)
+			r.b.Inspect.Gauges()
+			return err
+		},
+		"counts": func(r *rig) error {
+			_, err := r.b.Jobs.Count(r.Context(), job.Scope{Tenant: tenant, Queue: "q"})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newWorkerRig(t, "a", "b")
+			r.workerPop("", 1).settleJobs("dlq")
+			var reports sync.WaitGroup
+			for range 8 {
+				reports.Go(func() {
+					for r.groupNames() != "w" && t.Context().Err() == nil {
+						assert.Check(t, report(r))
+					}
+				})
+			}
+			r.workerPop("w", 1)
+			reports.Wait()
+		})
+	}
 }

@@ -155,7 +155,9 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	if err != nil {
 		return nil, err
 	}
-	e := &evidence{survey: v, queue: g.Queue.Name, group: g.Name, hasBucket: svc.engine.Bucket != nil, rows: map[*tally]*GroupPartition{}}
+	e := &evidence{
+		survey: v, queue: g.Queue.Name, hasBucket: svc.engine.Bucket != nil, rows: map[*tally]*GroupPartition{},
+	}
 	for _, t := range []*tally{&v.ready, &v.outranked, &v.damaged, &v.failing, &v.unsettled, &v.retryDelay} {
 		if t.partitions == 0 {
 			continue
@@ -171,7 +173,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	}
 	svc.engine.Locked(func() {
 		e.clock, e.now, e.brokerStarted = &svc.state.Clock, svc.engine.Now(), svc.delivery.Started
-		e.inCluster = svc.engine.Replica != nil
+		e.group, e.inCluster = g.Name, svc.engine.Replica != nil
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)
 		if p := v.passed.example.partition; p != nil {

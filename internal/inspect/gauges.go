@@ -231,11 +231,11 @@ func (svc *Service) measure(job engine.TaskKind, q *state.Queue, budget *int64) 
 		}
 		m.until = min(m.until, v.changes)
 		gauges := GroupGauges{
-			Group: g.Name, Lag: v.lag, OldestAge: v.oldestAge(m.at), LongestWait: v.longestWait(m.at),
+			Lag: v.lag, OldestAge: v.oldestAge(m.at), LongestWait: v.longestWait(m.at),
 			Leased: v.leased.partitions + v.jobs.running.partitions, Blocked: v.blocked, Jobs: v.jobs.JobCounts,
-			DeadLetters: deadLetters[g.Name],
 		}
 		svc.engine.LockedFor(job, func() {
+			gauges.Group, gauges.DeadLetters = g.Name, deadLetters[g.Name]
 			if gauges.Paused = g.Paused(m.at); gauges.Paused {
 				m.until = min(m.until, g.PausedUntil)
 			}
@@ -262,10 +262,12 @@ func (svc *Service) countDeadLetters(job engine.TaskKind, q *state.Queue) map[st
 	counts := map[string]int{}
 	for last := (*state.DeadLetter)(nil); ; runtime.Gosched() {
 		var some []*state.DeadLetter
-		svc.engine.LockedFor(job, func() { some = q.DeadLetters.After(last, store.ScanStep) })
-		for _, last = range some {
-			counts[last.Group]++ // a dead letter's group never changes
-		}
+		svc.engine.LockedFor(job, func() {
+			some = q.DeadLetters.After(last, store.ScanStep)
+			for _, last = range some {
+				counts[last.Group]++
+			}
+		})
 		if len(some) < store.ScanStep {
 			return counts
 		}

@@ -45,8 +45,8 @@ type GroupRow struct {
 func (svc *Queries) ScanConsumerGroups(ctx context.Context, tenant queend.ID, page store.Page, visit func([]GroupRow) error) error {
 	var rows []GroupRow
 	for some := range slices.Chunk(store.Within(svc.groupsOfTenant(ctx, tenant, nil), page), store.ScanStep) {
-		for _, g := range some {
-			row, err := svc.groupRow(ctx, g)
+		for _, listed := range some {
+			row, err := svc.groupRow(ctx, listed)
 			if err != nil {
 				return err
 			}
@@ -59,27 +59,34 @@ func (svc *Queries) ScanConsumerGroups(ctx context.Context, tenant queend.ID, pa
 	return svc.engine.AwaitAll(ctx)
 }
 
+// listedGroup has the name that a group had when it was listed, which needs no lock.
+type listedGroup struct {
+	group *state.Group
+	name  string
+}
+
 // groupsOfTenant returns the groups that have popped, sorted by name and queue. A nil name matches
 // all.
-func (svc *Queries) groupsOfTenant(ctx context.Context, tenant queend.ID, name *string) []*state.Group {
-	var all []*state.Group
+func (svc *Queries) groupsOfTenant(ctx context.Context, tenant queend.ID, name *string) []listedGroup {
+	var all []listedGroup
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 && (name == nil || q.Groups[*name] != nil) }) {
 		svc.engine.Locked(func() {
 			for g := range q.ActiveGroups {
 				if name == nil || g.Name == *name {
-					all = append(all, g)
+					all = append(all, listedGroup{g, g.Name})
 				}
 			}
 		})
 	}
-	slices.SortFunc(all, func(x, y *state.Group) int {
-		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Queue.Name, y.Queue.Name))
+	slices.SortFunc(all, func(x, y listedGroup) int {
+		return cmp.Or(cmp.Compare(x.name, y.name), cmp.Compare(x.group.Queue.Name, y.group.Queue.Name))
 	})
 	return all
 }
 
-func (svc *Queries) groupRow(ctx context.Context, g *state.Group) (GroupRow, error) {
-	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
+func (svc *Queries) groupRow(ctx context.Context, listed listedGroup) (GroupRow, error) {
+	g := listed.group
+	row := GroupRow{Group: listed.name, Queue: g.Queue.Name, State: GroupDead}
 	oldest := oldestSearch{group: g}
 	waitsSince := int64(state.Never) // a lower bound, which leaves out the jobs that are running or delayed
 	addSums := func() bool {

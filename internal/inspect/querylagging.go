@@ -24,9 +24,10 @@ type LagRow struct {
 	OldestUnconsumed        *int64    // the timestamp of that message
 }
 
-// lagEntry is a LagRow in less memory. Names never change, so row needs no lock.
+// lagEntry is a LagRow in less memory. The name of a queue never changes, so row needs no lock.
 type lagEntry struct {
-	group         *state.Group
+	queue         *state.Queue
+	group         string
 	partition     string
 	partitionID   queend.ID
 	worker        queend.ID
@@ -37,7 +38,7 @@ type lagEntry struct {
 
 // lagOf builds the entry for progress s. The caller holds the lock.
 func (svc *Queries) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
-	e = lagEntry{group: g, partition: p.Name, partitionID: p.UUID, lag: s.pending}
+	e = lagEntry{queue: g.Queue, group: g.Name, partition: p.Name, partitionID: p.UUID, lag: s.pending}
 	if s.Cursor.Leased(now) {
 		e.worker = s.Cursor.Inflight.Lease
 	}
@@ -58,7 +59,7 @@ func (svc *Queries) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
-		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition, PartitionID: e.partitionID,
+		Group: e.group, Queue: e.queue.Name, Partition: e.partition, PartitionID: e.partitionID,
 		Worker: e.worker, Consumed: e.consumed, Lag: e.lag, ForOthers: e.forOthers,
 	}
 	if e.lag > 0 {
@@ -71,12 +72,12 @@ func byAge(x, y lagEntry) int {
 	if x.oldest != y.oldest {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
-	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition, y.partition),
-		strings.Compare(x.group.Name, y.group.Name))
+	return cmp.Or(strings.Compare(x.queue.Name, y.queue.Name), strings.Compare(x.partition, y.partition),
+		strings.Compare(x.group, y.group))
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
-// minAge microseconds old, the oldest first, and counts them all. It takes 88 bytes for each
+// minAge microseconds old, the oldest first, and counts them all. It takes 104 bytes for each
 // row up to the end of the page.
 func (svc *Queries) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page store.Page) (rows iter.Seq[LagRow], total int, err error) {
 	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: store.PageEnd(page), compare: byAge}}
@@ -157,7 +158,8 @@ type QueueLag struct {
 // ScanGroup passes a page of each queue's partitions to visit in batches, at least once per queue.
 // visit must not keep them, and ends the scan by returning an error.
 func (svc *Queries) ScanGroup(ctx context.Context, tenant queend.ID, name string, page store.Page, visit func(*QueueLag) error) error {
-	for _, g := range svc.groupsOfTenant(ctx, tenant, &name) {
+	for _, listed := range svc.groupsOfTenant(ctx, tenant, &name) {
+		g := listed.group
 		part := QueueLag{Queue: g.Queue.Name}
 		svc.engine.Locked(func() { part.Conflation, part.Where = g.Conflation, g.Filter.String() })
 		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {

@@ -101,8 +101,13 @@ func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) 
 		selection := s.svc.deadLetters.OfQueue(q)
 		selection.From = s.from // a message fails after it is pushed
 		for some := range selection.Batches() {
+			if s.group != "" {
+				s.svc.engine.Locked(func() {
+					some = slices.DeleteFunc(some, func(l *state.DeadLetter) bool { return l.Group != s.group })
+				})
+			}
 			for _, l := range some {
-				if at := (state.Address{Partition: l.Partition, Offset: l.Offset}); wanted(at) && (s.group == "" || l.Group == s.group) {
+				if at := (state.Address{Partition: l.Partition, Offset: l.Offset}); wanted(at) {
 					s.dead = append(growIfFull(s.dead), at)
 				}
 			}

@@ -31,12 +31,14 @@ func (svc *Service) Count(ctx context.Context, scope Scope) (Counts, error) {
 	var g *state.Group
 	err := r.plan(func() (err error) {
 		g, err = r.groupOfQueue()
+		if err == nil {
+			r.scope.Group = g.Name
+		}
 		return err
 	})
 	if err != nil {
 		return Counts{}, err
 	}
-	r.scope.Group = g.Name
 	scheduled, err := svc.timers.Count(ctx, scope.Tenant, scope.Queue, "")
 	counts.Jobs[Scheduled] = int64(scheduled)
 	if err == nil && r.queue != nil {
@@ -98,7 +100,7 @@ func (r *reader) countFinished(g *state.Group, counts *Counts) error {
 			sources = append(sources, from)
 		}
 	}
-	failed, err := r.countLetters(g)
+	failed, err := r.countLetters()
 	if err != nil {
 		return err
 	}
@@ -126,8 +128,8 @@ func (r *reader) countFinished(g *state.Group, counts *Counts) error {
 	return err
 }
 
-func (r *reader) countLetters(g *state.Group) (n int64, err error) {
-	for _, name := range [...]string{g.Name, timer.DeadLetterGroup} {
+func (r *reader) countLetters() (n int64, err error) {
+	for _, name := range [...]string{r.scope.Group, timer.DeadLetterGroup} {
 		query := deadletter.DeadLetterQuery{Tenant: r.scope.Tenant, Queue: &r.scope.Queue, Group: name}
 		page, err := r.svc.deadLetters.DeadLetters(r.ctx, query)
 		if err != nil {

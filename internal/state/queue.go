@@ -82,7 +82,7 @@ func (q *Queue) HasActiveGroup() bool {
 type Group struct {
 	ID         queend.GroupID
 	Queue      *Queue
-	Name       string
+	Name       string // needs the lock, because of GroupRenamed
 	Created    int64
 	Mode       string // "new", "all" or "timestamp"
 	Conflation bool
@@ -177,7 +177,7 @@ type Label struct {
 type DeadLetter struct {
 	ID        queend.ID
 	Queue     *Queue
-	Group     string
+	Group     string             // needs the lock, because of GroupRenamed
 	Partition queend.PartitionID // of the original message
 	Offset    queend.Offset      // of the original message
 	StoredAt  queend.Offset
