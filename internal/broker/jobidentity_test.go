@@ -191,6 +191,23 @@ func TestJ11_ReplaceLeavesARecurringTimerAlone(t *testing.T) {
 	r.runAll("")
 }
 
+func TestJ11_ReplaceKeepsItsPlaceInALargePushToAPartition(t *testing.T) {
+	r := newPoolRig(t)
+	items := make([]produce.PushItem, 2*produce.PartItems)
+	for i := range items {
+		items[i] = produce.PushItem{Queue: "q", Partition: "p", TxnID: fmt.Append(nil, i), Payload: []byte("1")}
+	}
+	items[1].Replace = true
+	items[3].Replace, items[3].TxnID = true, items[2].TxnID
+	results, err := r.b.Producer.PushMany(t.Context(), state.DefaultTenant, nil, items)
+	r.must(err)
+	for i := range items {
+		got := results.At(i, nil)
+		assert.Equal(t, got.Status, produce.PushQueued)
+		assert.Equal(t, got.Offset, queend.Offset(i))
+	}
+}
+
 func TestJ11_EachFiringOfATimerThatFollowsIsAJob(t *testing.T) {
 	r := newPoolRig(t)
 	for _, payload := range []string{"1", "2"} {

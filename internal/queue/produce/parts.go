@@ -127,14 +127,15 @@ type partKey struct {
 }
 
 // partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are
-// stored in batches. An item for a pool is independent of all others. parallel is nil unless its queue is that.
+// stored in batches. One that replaces a job must keep its place among the messages. An item for a pool is independent
+// of all others. parallel is nil unless its queue is that.
 func (it *PushItem) partKey(i int, parallel *state.Options) partKey {
 	if parallel != nil {
 		if _, alone := it.poolOf(parallel); alone {
 			return partKey{it.Queue, it.Partition, 1 + i}
 		}
 	}
-	if it.delayed() {
+	if it.Delay != nil && !it.Replace {
 		return partKey{it.Queue, it.Partition, 1 + i/PartItems}
 	}
 	return partKey{it.Queue, it.Partition, 0}
@@ -167,7 +168,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 		}
 		at, weight := left.Take(partitions, partBytes, func(i int32) int { return items[i].partWeight() })
 		stored, err := false, error(nil)
-		if weight > partBytes && !items[at[0]].delayed() {
+		if weight > partBytes && !slices.ContainsFunc(at, func(i int32) bool { return items[i].delayed() }) {
 			stored, err = x.stage(at)
 		}
 		if !stored && err == nil {
