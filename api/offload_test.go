@@ -141,6 +141,9 @@ func TestOS27_NoOtherReadingRouteReadsAnObject(t *testing.T) {
 		if strings.Contains(route, "/erasures/") { // there is none
 			continue
 		}
+		if route == "GET /api/v1/jobs/:queue/:txn" { // it names an offloaded job
+			continue
+		}
 		if strings.HasPrefix(route, "GET ") && !strings.Contains(route, "/pop") && !strings.HasPrefix(route, "GET /api/v1/messages") {
 			requests = append(requests, route)
 		}
@@ -152,6 +155,11 @@ func TestOS27_NoOtherReadingRouteReadsAnObject(t *testing.T) {
 		assert.Check(t, h.reads.Swap(0) == 0, "%s has read an object", request)
 	}
 	h.begin(sqsForm("GetQueueAttributes", "&AttributeName.1=All")).expect(200, "ApproximateNumberOfMessages")
+	h.do("GET", "/api/v1/pop/queue/q/partition/none?consumerGroup=new", "")
+	h.ask(200, "DELETE", "/api/v1/consumer-groups/g/queues/q?deleteMetadata=true", "")
+	h.ask(201, "POST", "/api/v1/push",
+		`{"items":[{"queue":"q","partition":"p","transactionId":"later","payload":1,"delayMs":60000}]}`)
+	is(t, h.ask(200, "GET", "/api/v1/jobs/q/later?partition=p", ""), "state", "scheduled")
 	assert.Equal(t, h.reads.Load(), int64(0))
 }
 

@@ -117,7 +117,8 @@ func stripTimes(text string) string {
 	text = regexp.MustCompile(`,"last":true,"lines":\d+`).ReplaceAllString(text, "")
 	jobs := jobLines.FindAllString(text, -1)
 	slices.Sort(jobs)
-	text = regexp.MustCompile(`"(time|enqueuedAt)":"[^"]*"`).ReplaceAllString(jobLines.ReplaceAllString(text, ""), `"$1":""`)
+	text = jobLines.ReplaceAllString(text, "")
+	text = regexp.MustCompile(`"(time|enqueuedAt)":"[^"]*"`).ReplaceAllString(text, `"$1":""`)
 	return text + strings.Join(jobs, "")
 }
 

@@ -60,7 +60,7 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	wanted := outcome.Job{Home: state.JobHome(name), ID: ref.ID}
 	homes := r.homes(name, ref.ID)
 	v, s, found := r.findMessage(g, homes, wanted, false)
-	if !found && r.Ready {
+	if !found && r.needsBucket(homes, wanted) {
 		v, s, found = r.findMessage(g, homes, wanted, true)
 	}
 	if !r.Ready || v.State.unfinished() {
@@ -84,6 +84,17 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
 	}
 	return v
+}
+
+// needsBucket reports whether an offloaded message could be the job with an id. A finished one yields to a timer.
+func (r *reader) needsBucket(homes []*state.Partition, wanted outcome.Job) bool {
+	isOffloaded := func(p *state.Partition) bool { return p.Start < p.LocalIDs() }
+	isPending := func(p *state.Partition) bool { return r.NextPending(p, p.Start) < p.LocalIDs() }
+	if !slices.ContainsFunc(homes, isOffloaded) {
+		return false
+	}
+	mayCount := slices.ContainsFunc(homes, isPending) || len(r.timersOf(wanted)) == 0
+	return mayCount && r.Ready
 }
 
 // laterJob returns the address of the job that has taken an id since the push of its last known message. That time is 0

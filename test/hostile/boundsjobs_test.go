@@ -40,6 +40,14 @@ func (s *loadedBroker) jobCases() []boundsCase {
 			path := fmt.Sprintf("/api/v1/jobs/scratch/%d/progress", n-1)
 			return boundsRequest{path, []byte(body), `"success":true`, 1}
 		}),
+		onScratch("POST "+one+"/log", "most lines", func() boundsRequest {
+			var pop struct{ LeaseID string }
+			s.get("/api/v1/pop/queue/scratch", &pop)
+			body := listOf(fmt.Sprintf(`{"leaseId":%q,"lines":`, pop.LeaseID), 100_000,
+				func(int) string { return `""` }, "}")
+			return boundsRequest{"/api/v1/jobs/scratch/0/log", body, `"stored":8160`, 1}
+		}),
+		fixed("GET /api/v1/jobs", "unknown, in every partition", "?id=ghost", "", `"jobs":[]`, 1),
 		fixed("POST /internal/import/restore", "an entry", "", `{"queue":"dead","entry":1}`, `"success"`, 1),
 		fixed("POST /internal/export/jobs", "outcomes of dead letters", "", `{"queue":"dead"}`, `"outcomes"`, 1),
 		simply("POST /internal/import/jobs", "most outcomes", "", string(outcomes), fmt.Sprintf(`"stored":%d`, n), 1),
