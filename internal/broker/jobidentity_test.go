@@ -335,3 +335,14 @@ func TestJ1_AJobIsFoundWithoutItsPartition(t *testing.T) {
 	assert.ErrorContains(t, err, `must name one of ["p598" "p599"]`)
 	assert.Assert(t, !engine.IsNotFound(err))
 }
+
+func TestJ11_ALargePushThatReplacesIsRefusedWholeByAFullQueue(t *testing.T) {
+	r := newPoolRig(t, "maxMessages=4500")
+	items := jobsFor("", series("j", 5000)...)
+	for i := range items {
+		items[i].Replace = true
+	}
+	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, items)
+	assert.ErrorContains(t, err, "maxMessages")
+	r.states("j0=")
+}

@@ -57,7 +57,7 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]retention.Size{}
 	for i := range items {
 		it := &items[i]
-		if it.delayed() {
+		if it.Delay != nil {
 			continue
 		}
 		size := sizes[it.Queue]
