@@ -57,6 +57,9 @@ func (r *jobRun) maintain() {
 		r.require(completed || outlived(r.retention), "P8: retention has removed %v", j)
 		r.remove(j, outcome.ByRetention, func(t *task) bool { return r.running(t) && !t.received })
 	}
+	if r.reuses && r.h.Offloads {
+		r.followOffloadedIDs()
+	}
 }
 
 // remove ends a job for every group, except where it keeps its lease (P9).

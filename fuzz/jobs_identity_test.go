@@ -61,11 +61,25 @@ func (m *jobModel) unfinished(n jobName) []*task {
 }
 
 // isContested reports whether an id has an unfinished message besides its last. A seek, a new group or the replay for
-// one of several groups can cause that, and J11 then considers only one of them.
+// one of several groups can cause that, and J11 then considers only one of them. Nor does it consider a message that
+// became unfinished again after its id had left the disk.
 func (m *jobModel) isContested(n jobName) bool {
 	all := those(m.jobs, func(j *modelJob) bool { return j.root().name() == n })
-	isEarlier := func(t *task) bool { return t.modelJob != all[len(all)-1] }
-	return m.reuses && slices.ContainsFunc(m.unfinished(n), isEarlier)
+	isUnseen := func(t *task) bool { return t.modelJob != all[len(all)-1] || t.isIDOffloaded }
+	return m.reuses && slices.ContainsFunc(m.unfinished(n), isUnseen)
+}
+
+// followOffloadedIDs notes the retained messages whose ids have left the disk, which only finished ones may (OS21).
+func (r *jobRun) followOffloadedIDs() {
+	for _, j := range those(r.jobs, func(j *modelJob) bool { return !j.removed && !j.isIDOffloaded }) {
+		e := r.h.b.Engine
+		e.Locked(func() {
+			p := e.State.Partition(e.State.Queue(state.DefaultTenant, jobQueue), j.partition)
+			j.isIDOffloaded = j.offset < p.LocalIDs()
+		})
+		owed := r.tasks(func(t *task) bool { return t.modelJob == j && r.owed(t) })
+		r.require(!j.isIDOffloaded || len(owed) == 0, "OS21: the id of %v has left the disk", owed)
+	}
 }
 
 // isDuplicate reports whether a push must be one, and whether it may.

@@ -45,6 +45,7 @@ type modelJob struct {
 	matches             bool      // the filter of a group
 	only                *jobGroup // it was replayed to this group alone
 	removed             bool
+	isIDOffloaded       bool             // only the bucket has its id
 	cancels             map[string]int64 // their times, by group; "" stands for all
 
 	serial     int // is in the payload, and tells it from others with its id

@@ -204,6 +204,22 @@ func TestOS21_IdsLeaveTheDiskAlthoughMessagesAreRetainedForLong(t *testing.T) {
 	assert.Equal(t, reads.Load(), int64(0))
 }
 
+func TestOS21_AnOffloadedJobKeepsItsIDOnTheDiskUntilItEnds(t *testing.T) {
+	r := newOffloadRig(t)
+	r.settings("q", "delivery=parallel", "offloadAfterSeconds=60", "dedupWindowSeconds=60")
+	r.wantStatuses("queued", version("1"))
+	r.offload()
+	r.work(state.Hour)
+	assert.Equal(t, len(r.coldKeys()), 1)
+	reads := r.countColdReads()
+	r.wantStatuses("duplicate", version("2"))
+	assert.Equal(t, reads.Load(), int64(0))
+	r.runAll("1")
+	r.work(state.Hour)
+	assert.Equal(t, len(r.part(state.DefaultPartition).Runs()), 0)
+	r.wantStatuses("queued", version("3"))
+}
+
 func TestOS27_RetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
 	r := newOffloadRig(t, func(c *engine.Config) { c.EncryptionKey = make([]byte, 32) })
 	r.setEncryption(true)

@@ -155,6 +155,35 @@ func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 	return low, until
 }
 
+// NeededIDs is LeasedIDs with the ids of offloaded jobs that may be unfinished. A push is compared with those, and
+// must not wait for the bucket (J11). Nothing tells when such a job ends, so until is then the time to ask again.
+func (p *Partition) NeededIDs(now int64) (low queend.Offset, until int64) {
+	low, until = p.LeasedIDs(now)
+	if len(p.Cold()) == 0 || !p.Queue.Options.HasUniqueJobs() {
+		return low, until
+	}
+	if pending := p.mayBePendingFrom(); pending < min(low, p.LocalStart()) {
+		return pending, now + Minute
+	}
+	return low, until
+}
+
+// mayBePendingFrom returns an offset before which every active group has passed all retained messages.
+func (p *Partition) mayBePendingFrom() queend.Offset {
+	if !p.Queue.HasActiveGroup() {
+		return p.Start
+	}
+	from := p.End
+	for g := range p.Queue.ActiveGroups {
+		cur := p.Cursors.Find(g.ID)
+		if cur == nil {
+			return p.Start
+		}
+		from = min(from, cur.Committed+1)
+	}
+	return max(from, p.Start)
+}
+
 // MaxSortKey returns an upper bound of the sort keys (segment.Place) of the ids that were pushed
 // at or after since. An id with a higher key cannot be a duplicate. The tail caches the result
 // until the next flush, so ids that rise with time cost the same however many runs the dedup

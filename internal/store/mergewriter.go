@@ -45,7 +45,7 @@ type mergePart struct {
 	// Ids older than cutoff may be dropped. It is 0 unless the first source is the partition's
 	// oldest run, because runs must stay contiguous.
 	cutoff int64
-	leased queend.Offset // the lowest leased offset, or End; ids from there on are kept whatever their age
+	needed queend.Offset // ids from there on are kept whatever their age; see Partition.NeededIDs
 	redact redaction
 }
 
@@ -153,7 +153,7 @@ func (mg *Merger) nextParts(m *merge, partitions []queend.PartitionID) (parts []
 // partOf returns the oldest runs that a partition still has in the sources, as many as fit into one file.
 func (mg *Merger) partOf(m *merge, p *state.Partition) mergePart {
 	part := mergePart{queue: p.Queue.ID, id: p.ID, redact: mg.redactionOf(p), start: p.LocalStart()}
-	part.leased, _ = p.LeasedIDs(mg.engine.LoggedNow())
+	part.needed, _ = p.NeededIDs(mg.engine.LoggedNow())
 	for i, run := range p.Runs() {
 		if !m.reads(run.File) {
 			continue
@@ -218,5 +218,5 @@ func (mg *Merger) copyPart(w mergeWriter, part *mergePart) error {
 // because only retention drops whole runs.
 func firstNeeded(r *segment.Reader, source *runRead, part *mergePart) (queend.Offset, error) {
 	kept, err := firstInRun(r, source, part.cutoff)
-	return max(min(kept.From, part.start, part.leased, source.run.Last), source.run.First), err
+	return max(min(kept.From, part.start, part.needed, source.run.Last), source.run.First), err
 }

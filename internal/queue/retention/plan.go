@@ -120,7 +120,7 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 	}
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0
-	kept, _ := p.LeasedIDs(now)
+	kept, _ := p.NeededIDs(now)
 	for n < len(p.Runs()) && p.Runs()[n].Last < min(max(start, p.LocalStart()), kept) && p.Runs()[n].LastTime < cutoff {
 		n++
 	}

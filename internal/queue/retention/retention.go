@@ -176,7 +176,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 	}
 	if start := p.LocalStart(); start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < start { // test start first, because the runs are rarely in the CPU cache
 		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
-		if kept, until := p.LeasedIDs(svc.engine.Now()); p.Runs()[0].Last >= kept {
+		if kept, until := p.NeededIDs(svc.engine.Now()); p.Runs()[0].Last >= kept {
 			gone = max(gone, until)
 		}
 		due = min(due, gone)
