@@ -34,6 +34,7 @@ type jobRun struct {
 	trace      []string
 	serials    int
 
+	exports     bool // see export
 	onlyWorkers bool // see takeOver
 	hasHeir     bool // the broker knows that workers without a group mean the named one
 }
@@ -66,11 +67,40 @@ func TestAnIDNamesOneJob(t *testing.T) {
 	})
 }
 
+// exportEvery is the number of commands between two exports.
+const exportEvery = 25
+
+// TestAnImportKeepsEveryJob also exports such sequences now and then, and compares a broker that has imported them.
+func TestAnImportKeepsEveryJob(t *testing.T) {
+	t.Parallel()
+	length := min(setting(t, "QUEEND_OPS", 75), maxJobCommands)
+	forSeeds(t, 20, func(seed uint64) {
+		r := &jobRun{exports: true}
+		r.reuses = true
+		if err := r.run(seed, length, true, erases(seed), func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	})
+}
+
+// With these seeds, an import once hid a replay behind another dead letter of its message (1, 98), lost the id of a
+// waiting replay, and made a failure of an expired job that only its dead letter was left of (11).
+func TestAnImportKeepsReplaysAndDeadLetters(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{1, 11, 98} {
+		r := &jobRun{exports: true}
+		r.reuses = true
+		if err := r.run(seed, 75, true, erases(seed), func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // With these seeds, an id once led to an earlier job: beside an offloaded one, beside a cancelled one of the same
-// request, and once the name of a replay had expired.
+// request, and once the name of a replay had expired. With the last two, a push missed an offloaded job.
 func TestAnIDLeadsToItsLastJob(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{320, 334, 531, 640} {
+	for _, seed := range []uint64{320, 334, 531, 640, 800, 880} {
 		r := &jobRun{}
 		r.reuses = true
 		if err := r.run(seed, 75, true, erases(seed), func(*jobModel) {}); err != nil {
@@ -150,8 +180,11 @@ func (r *jobRun) run(seed uint64, length int, follows, erasing bool, mislead fun
 		r.do(r.create)
 		mislead(&r.jobModel)
 		commands := r.commands()
-		for range length {
+		for i := range length {
 			r.do(pick(r.Rand, commands...))
+			if r.exports && (i+1)%exportEvery == 0 {
+				r.do(r.export)
+			}
 		}
 		r.must(h.finishErasures(func() error {
 			r.do(func() { r.advance(second) })

@@ -215,6 +215,9 @@ func withRanges(x Record, p *state.Partition, ranges iter.Seq[state.OffsetRange]
 
 // isCurrent reports whether a look-up or a listing could show an entry, here and after an import.
 func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
+	if x.Kind == outcome.Replayed && r.StageOf(x.To.At) != outcome.Over { // it holds the id, however old the name is
+		return true
+	}
 	if r.placeOf(x.Job).Offset == queend.NoOffset && !r.keepsApart(owner, x.Job) {
 		return false
 	}

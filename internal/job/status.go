@@ -151,8 +151,8 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 		letter = r.letterOfOriginal(g, p, s)
 	}
 	recorded := end.Time
-	if end.Time != outcome.Implied && end.Kind != outcome.Replayed { // an import stores it after the dead letters
-		recorded = max(end.Time, end.StoredAt)
+	if letter != nil && end.Time != outcome.Implied && !r.mayYieldToLetter(&end, s) {
+		recorded = max(end.Time, end.StoredAt) // an import stores it after the dead letters
 	}
 	switch {
 	case letter == nil, end.Kind == outcome.Expired:
@@ -173,6 +173,12 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 		r.addLetter(v, letter)
 	}
 	v.Progress = r.lastProgress(g, v.subject)
+}
+
+// mayYieldToLetter reports whether an end is a link whose time of storing says nothing, because retention stores links
+// again. One that is older than its message was imported, and one that leads to an unfinished replay always counts.
+func (r *reader) mayYieldToLetter(end *outcome.Entry, s subject) bool {
+	return end.Kind == outcome.Replayed && end.Time >= s.pushed && r.StageOf(end.To.At) == outcome.Over
 }
 
 // lastProgress returns the last that a worker has reported of a finished job.
@@ -248,7 +254,11 @@ func (r *reader) mayHaveExpired(v *status, letter *state.DeadLetter) bool {
 		return letter.Queue.Options.FileExpired
 	}
 	m, found := r.message(r.State.Partitions.Peek(v.subject.At.Partition), v.Offset)
-	return found && state.Expiry(&m) <= letter.FailedAt
+	latest := letter.FailedAt
+	if found && !r.originOf(v.subject.At).IsZero() { // an import gives a message that has expired another second
+		latest += state.Second
+	}
+	return found && state.Expiry(&m) <= latest
 }
 
 // statusOfTimer returns the state of a job that is not a message yet.
