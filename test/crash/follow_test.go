@@ -4,12 +4,15 @@ package crash
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 
+	"queend"
 	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
@@ -21,6 +24,7 @@ import (
 
 const (
 	followedQueue   = "followed"
+	noticeQueue     = "notices" // its onFailure
 	digitsPartition = "digits"
 )
 
@@ -28,12 +32,13 @@ var followedScope = job.Scope{Tenant: state.DefaultTenant, Queue: followedQueue}
 
 // followedJobs are its ids. A small letter has an ordered partition of its own, the digits share one, and a
 // capital is in the pool.
-const followedJobs = "abcde123ABCDEFGH"
+const followedJobs = "abcdef123ABCDEFGH"
 
 // followScript has every call of TestPowerCutWhileJobsAreFollowed, with the states that it changes. A state is
-// followed by "!" for a requested cancel, by "~" and the progress, by ":" and the result, and by "+" and
-// the outcome of each attempt that has a log.
+// followed by "!" for a requested cancel, by "~" and the progress, by ":" and the result, by "-" if that has
+// outlived its message, and by "+" and the outcome of each attempt that has a log. Each failure sends a notice.
 var followScript = []struct{ op, jobs, changes string }{
+	{"notify", "", ""},
 	{"push", "abcd", "a=waiting b=waiting c=waiting d=waiting"},
 	{"pop", "a", "a=running"},
 	{"complete", "a", "a=completed:1"},
@@ -49,6 +54,11 @@ var followScript = []struct{ op, jobs, changes string }{
 	{"schedule", "e", "e=scheduled"},
 	{"cancel-for-group", "e", "e=cancelled"},
 	{"fire", "e", ""},
+	{"push", "f", "f=waiting"},
+	{"pop", "f", "f=running"},
+	{"complete", "f", "f=completed:1"},
+	{"purge", "f", "f=completed:1-"},
+	{"restore", "f", "f=completed:1"}, // a copy, which has the result of its original
 	{"push", "123", "1=waiting 2=waiting 3=waiting"},
 	{"pop", "1", "1=running"},
 	{"ack", "1", "1=completed"}, // only the cursor says so
@@ -161,6 +171,12 @@ func (r *rig) followStep(ctx context.Context, i int64) (err error) {
 		_, err = r.b.Jobs.Retry(ctx, scope, ref, nil)
 	case "fire":
 		err = r.fireFollowed(ctx, ref)
+	case "purge":
+		_, err = r.b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: tenant, Queue: scope.Queue, Partition: &ref.Partition})
+	case "restore":
+		err = r.restoreFollowed(ctx, ref)
+	case "notify":
+		configure(state.Setting{Name: "onFailure", Text: noticeQueue})
 	case "parallel":
 		configure(state.Setting{Name: "delivery", Text: "parallel"}, state.Setting{Name: "retryLimit"})
 	case "limit":
@@ -195,12 +211,29 @@ func (r *rig) fireFollowed(ctx context.Context, ref job.Ref) error {
 	return err
 }
 
-// followedAfter returns the states of the known jobs after a step.
-func followedAfter(last int64) string {
-	states := map[byte]string{}
+// restoreFollowed undoes the purge of the completed message that was popped last.
+func (r *rig) restoreFollowed(ctx context.Context, ref job.Ref) error {
+	purged := &r.received.Messages[0]
+	m := admin.ImportMessage{
+		PushItem: pushItems([]item{{followedQueue, ref.Partition, string(ref.ID)}})[0],
+		Offset:   purged.Offset, Time: purged.Time, Done: []string{state.QueueMode}, Before: math.MaxInt64,
+	}
+	in := admin.MessageImport{Tenant: state.DefaultTenant, Messages: []admin.ImportMessage{m}, Purged: true}
+	_, _, err := r.b.Admin.ImportMessages(ctx, in)
+	return err
+}
+
+// followedState has the states of the known jobs, and the ids in the notices of failures.
+type followedState struct{ jobs, notices string }
+
+func followedAfter(last int64) followedState {
+	states, notices := map[byte]string{}, ""
 	for _, step := range followScript[:last+1] {
 		for change := range strings.FieldsSeq(step.changes) {
 			states[change[0]] = change
+			if id, hasFailed := strings.CutSuffix(change, "=failed"); hasFailed {
+				notices += id
+			}
 		}
 	}
 	var all []string
@@ -209,7 +242,7 @@ func followedAfter(last int64) string {
 			all = append(all, states[id])
 		}
 	}
-	return strings.Join(all, " ")
+	return followedState{strings.Join(all, " "), notices}
 }
 
 func describeJob(job *job.Job) string {
@@ -222,6 +255,9 @@ func describeJob(job *job.Job) string {
 	}
 	if len(job.Result) > 0 {
 		text += ":" + string(job.Result)
+		if job.Offset == queend.NoOffset {
+			text += "-"
+		}
 	}
 	for _, attempt := range job.History {
 		if len(attempt.Log) > 0 {
@@ -231,7 +267,7 @@ func describeJob(job *job.Job) string {
 	return text
 }
 
-// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J11).
+// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J13).
 func (c *checker) checkFollowed() {
 	ctx, query := context.Background(), job.Query{Scope: followedScope, History: true}
 	for id := range strings.SplitSeq(followedJobs, "") {
@@ -252,13 +288,30 @@ func (c *checker) checkFollowed() {
 			waiting = append(waiting, string(jobs[i].Current.ID))
 		}
 	}
-	got := strings.Join(states, " ")
+	got := followedState{jobs: strings.Join(states, " ")}
+	if got.jobs != "" {
+		c.checkDeliverable(waiting)
+		got.notices = c.takeNotices()
+	}
 	if possible := possibleStates(c.certain, "follow", followedAfter); !slices.Contains(possible, got) {
 		c.fail("the followed jobs are %q, possible: %q", got, possible)
 	}
-	if got != "" {
-		c.checkDeliverable(waiting)
+}
+
+// takeNotices fires the notices that are still timers, and returns the ids in all of them (J13).
+func (c *checker) takeNotices() (ids string) {
+	c.must("fire", c.r.b.Timers.Fire())
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: noticeQueue, Batch: 10, AutoAck: true}
+	res, err := c.r.b.Consumer.Pop(context.Background(), req)
+	if !c.must("pop", err) {
+		return ""
 	}
+	for i := range res.Messages {
+		var notice struct{ ID string }
+		c.must("notice", json.Unmarshal(res.Messages[i].Payload, &notice))
+		ids += notice.ID
+	}
+	return ids
 }
 
 func (c *checker) checkDeliverable(want []string) {
