@@ -123,7 +123,8 @@ func portable(j *job.Job) string {
 	text := fmt.Sprintf("%s %s, result %q", j.ID, state, j.Result)
 	isUnfinished := func(a job.Attempt) bool { return a.Outcome == "running" || a.Outcome == "lost" || a.Outcome == "" }
 	for _, a := range slices.DeleteFunc(slices.Clone(j.History), isUnfinished) {
-		text += fmt.Sprintf(", attempt %d at %d: %s %q, %d lines", a.Number, a.StartedAt, a.Outcome, a.Error, len(a.Log))
+		text += fmt.Sprintf(", attempt %d at %d: %s %q with %d lines",
+			a.Number, a.StartedAt, a.Outcome, a.Error, len(a.Log))
 	}
 	return text
 }
