@@ -52,8 +52,19 @@ func (r *Record) Reset(timestamp int64) {
 func (r *Record) Add(ev Event) {
 	start := r.Size()
 	ev.encode(&r.Encoder)
-	r.NeedsUpgrade = r.NeedsUpgrade || r.Encoder.Buf[start] >= firstNewKind
+	r.NeedsUpgrade = r.NeedsUpgrade || r.Encoder.Buf[start] >= firstNewKind || hasNewField(ev)
 	r.needsCounted = r.needsCounted || movesGroup(r.Encoder.Buf[start])
+}
+
+// hasNewField reports whether an event of an older kind uses a field of the latest data format.
+func hasNewField(ev Event) bool {
+	switch ev := ev.(type) {
+	case *CursorSet:
+		return ev.Cursor.Completed != OffsetRange{}
+	case *QueueSet:
+		return ev.Options.OnFailure != ""
+	}
+	return false
 }
 
 // CursorBytes is the usual size of a CursorSet, erring high.
@@ -63,6 +74,7 @@ const CursorBytes = 96
 func (r *Record) AddCursor(partition queend.PartitionID, cur *Cursor) {
 	ev := CursorSet{partition, *cur}
 	ev.encode(&r.Encoder)
+	r.NeedsUpgrade = r.NeedsUpgrade || hasNewField(&ev)
 	r.needsCounted = true
 }
 
