@@ -220,6 +220,19 @@ func TestOS21_AnOffloadedJobKeepsItsIDOnTheDiskUntilItEnds(t *testing.T) {
 	r.wantStatuses("queued", version("3"))
 }
 
+func TestOS21_AGroupThatStartsAfterAJobDoesNotKeepItsID(t *testing.T) {
+	r := newOffloadRig(t)
+	r.settings("q", "delivery=parallel", "offloadAfterSeconds=60", "dedupWindowSeconds=60")
+	r.wantStatuses("queued", version("1"))
+	r.runAll("1")
+	r.later(state.Minute)
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "late", "new" })
+	r.offload()
+	r.work(state.Hour)
+	assert.Equal(t, len(r.coldKeys()), 1)
+	assert.Equal(t, len(r.part(state.DefaultPartition).Runs()), 0)
+}
+
 func TestOS27_RetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
 	r := newOffloadRig(t, func(c *engine.Config) { c.EncryptionKey = make([]byte, 32) })
 	r.setEncryption(true)

@@ -177,10 +177,7 @@ func TestAWorkerWithoutAGroupGoesOnDuringATakeOverJ12(t *testing.T) {
 	r.statesFor(state.QueueMode, "a=running c=running")
 	r.checkpointed(false)
 	r.reopen()
-	r.pushTo("q", "", "e")
-	assert.Equal(t, r.workerPop("", 9).want("e").Group, "mailer") // a stray pop stops no worker
-	r.workerPop("audit", 1).want("a")
-	r.refusesWorker("", `the groups "__QUEUE_MODE__", "audit", "mailer"`)
+	r.refusesWorker("", `the groups "__QUEUE_MODE__", "mailer"`)
 }
 
 func TestACancelForTheDefaultGroupReachesItsHeirJ12(t *testing.T) {

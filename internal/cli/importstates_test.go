@@ -165,6 +165,22 @@ func TestAJobWithoutItsMessageKeepsItsEndAndHistoryThroughAnImport(t *testing.T)
 	assert.Equal(t, to.jobsFor("g", "reused"), "reused=", "it must not read as the first job with its id")
 }
 
+func TestAnotherDeadLetterOfARemovedMessageDoesNotHideItsReplayAfterAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs")
+	from.run("twice", "dlq", nil)
+	from.call(http.MethodPost, "/consumer-groups/g/queues/q/seek", nil, members{"timestamp": "2000-01-01T00:00:00Z"})
+	from.attempt("dlq", nil)
+	from.do("queue purge q -yes")
+	from.call(http.MethodPost, "/jobs/q/twice/retry", nil, members{"group": "g"})
+	to.importLines(from.do("export -queue q"))
+	for _, s := range []jobScript{from, to} {
+		s.attempt("completed", nil)
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/twice", nil, nil)["state"], "completed")
+	}
+}
+
 func TestEveryJobReadsTheSameAfterARestore(t *testing.T) {
 	for _, mistakes := range []string{"purge", "delete", "purge purge", "purge delete"} {
 		t.Run(mistakes, func(t *testing.T) {

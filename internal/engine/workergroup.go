@@ -35,10 +35,8 @@ func (e *Engine) UnnamedGroup(q *state.Queue) (string, error) {
 	var only *state.Group
 	count := 0
 	for g := range q.ActiveGroups {
-		if g.Name != state.QueueMode { // beside an heir, the default group belongs to other clients
-			only = g
-			count++
-		}
+		only = g
+		count++
 	}
 	switch {
 	case count == 0, q.Heir == nil && activeDefault(q) != nil:

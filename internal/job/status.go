@@ -151,7 +151,7 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 		letter = r.letterOfOriginal(g, p, s)
 	}
 	recorded := end.Time
-	if letter != nil && end.Time != outcome.Implied && !r.mayYieldToLetter(&end, s) {
+	if letter != nil && end.Time != outcome.Implied && !r.mayYieldToLetter(&end, max(s.pushed, g.Queue.Created)) {
 		recorded = max(end.Time, end.StoredAt) // an import stores it after the dead letters
 	}
 	switch {
@@ -176,9 +176,9 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 }
 
 // mayYieldToLetter reports whether an end is a link whose time of storing says nothing, because retention stores links
-// again. One that is older than its message was imported, and one that leads to an unfinished replay always counts.
-func (r *reader) mayYieldToLetter(end *outcome.Entry, s subject) bool {
-	return end.Kind == outcome.Replayed && end.Time >= s.pushed && r.StageOf(end.To.At) == outcome.Over
+// again. One from before its message or queue began was imported, and one to an unfinished replay always counts.
+func (r *reader) mayYieldToLetter(end *outcome.Entry, began int64) bool {
+	return end.Kind == outcome.Replayed && end.Time >= began && r.StageOf(end.To.At) == outcome.Over
 }
 
 // lastProgress returns the last that a worker has reported of a finished job.

@@ -156,7 +156,7 @@ func (p *Partition) LeasedIDs(now int64) (low queend.Offset, until int64) {
 }
 
 // NeededIDs is LeasedIDs with the ids of offloaded jobs that may be unfinished. A push is compared with those, and
-// must not wait for the bucket (J11). Nothing tells when such a job ends, so until is then the time to ask again.
+// must not search the bucket (J11). Nothing tells when such a job ends, so until is then the time to ask again.
 func (p *Partition) NeededIDs(now int64) (low queend.Offset, until int64) {
 	low, until = p.LeasedIDs(now)
 	if len(p.Cold()) == 0 || !p.Queue.Options.HasUniqueJobs() {
@@ -175,11 +175,11 @@ func (p *Partition) mayBePendingFrom() queend.Offset {
 	}
 	from := p.End
 	for g := range p.Queue.ActiveGroups {
-		cur := p.Cursors.Find(g.ID)
-		if cur == nil {
+		if cur := p.Cursors.Find(g.ID); cur != nil {
+			from = min(from, cur.Committed+1)
+		} else if g.SeedFor(p) <= p.LastPush || len(p.Reservations()) > 0 {
 			return p.Start
 		}
-		from = min(from, cur.Committed+1)
 	}
 	return max(from, p.Start)
 }
