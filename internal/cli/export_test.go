@@ -171,7 +171,7 @@ func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 		t.Fatalf("asked for %v", refused)
 	}
 	to.stdoutWithInput(exit.OK, text, "import")
-	ids := regexp.MustCompile(`,"originalId":"[^"]*"`) // such a server does not tell them
+	ids := regexp.MustCompile(`,"originalId":"[^"]*"`)                   // such a server does not tell them
 	want = jobLines.ReplaceAllString(ids.ReplaceAllString(want, ""), "") // nor how jobs have ended
 	if got := ids.ReplaceAllString(stripTimes(to.stdoutOf(exit.OK, "export")), ""); got != want {
 		t.Errorf("%s", firstDifference(want, got))
