@@ -9,6 +9,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/jobapi"
 	"queend/api/internal/kvapi"
+	"queend/api/internal/mux"
 	"queend/api/internal/streamapi"
 	"queend/api/internal/timerapi"
 )
@@ -20,5 +21,5 @@ var ownRoutes httpx.Table
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
 	return slices.Concat(data.Routes, adminapi.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
-		streamapi.Routes, ephemeralapi.Routes, ownRoutes)
+		streamapi.Routes, ephemeralapi.Routes, mux.Routes, ownRoutes)
 }

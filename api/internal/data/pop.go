@@ -431,10 +431,14 @@ func (w *previousMessage) appendDelivered(dst []byte, m *consume.Delivered, res 
 }
 
 // OnWriteFailure registers undo to run if the response cannot be written, so that claimed messages
-// are released (R11). It runs at most once, on the goroutine that serves the connection.
+// are released (R11). It runs at most once.
 func OnWriteFailure(r *httpx.Request, undo func()) {
 	if r.LoopConn != nil {
 		clientOf(r).undo = undo
+		return
+	}
+	if r.Call != nil {
+		r.Call.Undo = undo
 		return
 	}
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {

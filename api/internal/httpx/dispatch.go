@@ -214,7 +214,7 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 		Origin: transport.Origin{
 			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Token: d.tokenCheck(),
 		},
-		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
+		Ctx: d.Ctx, Memory: d.Memory, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
 		Tenancy: d.Server.Tenancy,
 	}
 	if d.IsForeign() {

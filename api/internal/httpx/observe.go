@@ -82,8 +82,12 @@ func (r *Request) Finish() {
 		}
 		return
 	}
-	r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
-	r.setBrowserHeaders()
+	if r.Call == nil || code != "" { // the successes of calls have no headers to parse
+		r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
+	}
+	if r.Call == nil {
+		r.setBrowserHeaders()
+	}
 	if code != "" {
 		r.countError(code)
 	}

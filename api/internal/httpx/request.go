@@ -62,6 +62,8 @@ type Request struct {
 	changed   bool             // this attempt has changed something, whatever its response says
 	uncertain bool             // an earlier attempt may have changed something
 
+	Call *Call // nil unless it came over a multiplexed connection
+
 	// Used by the fast path (package data).
 	Batch      *broker.CommitBatch
 	LoopConn   *eventloop.Conn
@@ -176,6 +178,9 @@ func (r *Request) SetHeader(name, value string) { r.Ctx.Response.Header.Set(name
 // WatchHangup returns a channel that is closed when the client hangs up. A handler may have one
 // watch at a time, and must call stop before it returns.
 func (r *Request) WatchHangup() (gone <-chan struct{}, stop func()) {
+	if r.Call != nil {
+		return r.Call.gone, func() {}
+	}
 	return r.Server.Hangups.Watch(r.Ctx.Conn())
 }
 
@@ -183,6 +188,9 @@ func (r *Request) WatchHangup() (gone <-chan struct{}, stop func()) {
 func (r *Request) ClientGone() bool {
 	if r.LoopConn != nil {
 		return r.LoopConn.HungUp()
+	}
+	if r.Call != nil {
+		return r.Call.hungUp()
 	}
 	return transport.HungUp(r.Ctx.Conn()) || r.forwarderSilent()
 }

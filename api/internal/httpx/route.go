@@ -94,6 +94,9 @@ const (
 	// NullBody does the same for null and [], which some HTTP clients and PHP write for "no body".
 	NullBody
 
+	// Upgrades marks a route whose success is a switch to another protocol.
+	Upgrades
+
 	foreign // a route of the Dialect
 )
 

@@ -65,6 +65,7 @@ type Server struct {
 	// Set by Start.
 	HTTP               fasthttp.Server
 	Slots              *transport.Slots
+	Calls              transport.Slots   // counts the open calls of multiplexed connections
 	Reads              *membudget.Budget // the memory of reads and responses
 	Hostname           string
 	Hangups            *transport.HangupWatcher
@@ -105,6 +106,7 @@ func (s *Server) Start(routes []Route) error {
 		return err
 	}
 	s.Slots, s.stopping, s.stopped = &transport.Slots{Limit: int64(maxConns)}, make(chan struct{}), make(chan struct{})
+	s.Calls.Limit = transport.WithinMemory(maxCalls, s.MemoryBytes/2)
 	if s.Hangups, err = transport.NewHangupWatcher(); err != nil {
 		return fmt.Errorf("watching for clients that hang up: %w", err)
 	}
@@ -186,13 +188,8 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 		} else if s.Closing.Load() {
 			ctx.SetConnectionClose()
 		}
-		r.Finish()
-		if !ctx.Response.IsBodyStream() { // a stream still needs what the request has read
-			r.KeepResponse(len(ctx.Response.Body()))
-		}
+		r.end(began)
 		if r.Route != nil {
-			a := r.Timing(began)
-			s.Observe(&a)
 			r.countStreak(&body)
 		}
 	}()
@@ -212,6 +209,18 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 		r.failUnreadable(err)
 	} else if accepted {
 		r.Route.Serve(r)
+	}
+}
+
+// end completes the response of a request on a goroutine, and records its time.
+func (r *Request) end(began int64) {
+	r.Finish()
+	if response := &r.Ctx.Response; !response.IsBodyStream() { // a stream still needs what the request has read
+		r.KeepResponse(len(response.Body()))
+	}
+	if r.Route != nil {
+		a := r.Timing(began)
+		r.Server.Observe(&a)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"queend/internal/membudget"
 )
 
 // ErrAnswerLost is wrapped by the error of an exchange whose request the leader may have received.
@@ -33,6 +35,7 @@ const (
 type Exchange struct {
 	Origin
 	Ctx    *fasthttp.RequestCtx // has the request with its decoded body, and receives the response
+	Memory *membudget.Share     // is charged for the response
 	Method string
 	ID     string    // of the request
 	DialBy time.Time // when to give up connecting
@@ -69,7 +72,7 @@ func (p *LeaderPool) Do(x *Exchange) (code string, err error) {
 		return "", err
 	}
 	if err := c.send(x); err != nil {
-		if !c.refusedEarly() || p.receive(c, x.Ctx) != nil {
+		if !c.refusedEarly() || p.receive(c, x) != nil {
 			c.discard()
 			return "", err
 		}
@@ -81,7 +84,7 @@ func (p *LeaderPool) Do(x *Exchange) (code string, err error) {
 		if interrupted {
 			c.head.SetConnectionClose()
 		}
-		err = p.receive(c, x.Ctx)
+		err = p.receive(c, x)
 	}
 	if err != nil {
 		c.discard()
@@ -139,14 +142,14 @@ func (c *conn) awaitHead(x *Exchange) (interrupted bool, err error) {
 }
 
 // receive sets the response from the head that c has read. Unless it fails, it takes over c.
-func (p *LeaderPool) receive(c *conn, ctx *fasthttp.RequestCtx) error {
-	resp, length := &ctx.Response, c.head.ContentLength()
+func (p *LeaderPool) receive(c *conn, x *Exchange) error {
+	resp, length := &x.Ctx.Response, c.head.ContentLength()
 	if status := c.head.StatusCode(); status == fasthttp.StatusNoContent || status == fasthttp.StatusNotModified {
 		length = 0
 	}
 	streamed := length == ChunkedLength || length > wholeBytes
-	if client := Underlying(ctx.Conn()); client != nil && !streamed && length > 0 {
-		streamed = !client.Memory.Load().Try(int64(length))
+	if !streamed && length > 0 {
+		streamed = !x.Memory.Try(int64(length))
 	}
 	switch {
 	case streamed:
@@ -170,7 +173,7 @@ func (p *LeaderPool) receive(c *conn, ctx *fasthttp.RequestCtx) error {
 		return nil
 	}
 	c.unwatch()
-	s := &stream{pool: p, from: c, client: ctx.Conn(), body: c.in, left: length}
+	s := &stream{pool: p, from: c, client: x.Ctx.Conn(), body: c.in, left: length}
 	if length == ChunkedLength {
 		s.body = httputil.NewChunkedReader(c.in)
 	}

@@ -29,6 +29,14 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return c.ahead.take(b[:n]), nil
 }
 
+// ReadUpgraded reads what follows the request that has switched the connection to another protocol.
+func (c *Conn) ReadUpgraded(b []byte) (int, error) {
+	if n := c.ahead.take(b); n > 0 {
+		return n, nil
+	}
+	return c.Conn.Read(b)
+}
+
 // headScanner finds the end of a request head in input that arrives in pieces.
 type headScanner struct {
 	begun  bool   // the request line has begun; empty lines before it do not end a head

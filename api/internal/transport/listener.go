@@ -44,10 +44,15 @@ func ConnectionLimit(memoryBytes int64) (int, error) {
 	}
 	allowed := int(min(files, 1<<20))
 	allowed -= min(maxReserved, allowed/2)
-	if memoryBytes > 0 {
-		allowed = int(min(int64(allowed), memoryBytes/connectionBytes))
+	return int(WithinMemory(int64(allowed), memoryBytes)), nil
+}
+
+// WithinMemory lowers a limit of connections or calls to as many as fit into a memory limit, which may be 0.
+func WithinMemory(limit, memoryBytes int64) int64 {
+	if memoryBytes == 0 {
+		return limit
 	}
-	return allowed, nil
+	return min(limit, memoryBytes/connectionBytes)
 }
 
 // Listener accepts connections up to a limit, and responds 503 itself to those above it. It treats

@@ -1,0 +1,201 @@
+package mux
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
+	"queend/internal/engine"
+)
+
+const (
+	// maxCalls bounds the open calls of a connection.
+	maxCalls = 1024
+
+	// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
+	grace = 500 * time.Millisecond
+)
+
+// conn is a multiplexed connection.
+type conn struct {
+	server *httpx.Server
+	socket *transport.Conn
+	header *fasthttp.RequestHeader // of every call
+	out    writer
+	served sync.WaitGroup // counts the goroutines that may write
+
+	mu       sync.Mutex
+	open     map[int]*call // by id, until the last frame of the response is due
+	running  int           // calls that have not ended, which may wait for a slow reader
+	stopping bool
+	renewed  time.Time // the read deadline
+}
+
+func newConn(s *httpx.Server, socket *transport.Conn, header *fasthttp.RequestHeader) *conn {
+	c := &conn{server: s, socket: socket, header: header, open: map[int]*call{}}
+	c.out.init(socket)
+	return c
+}
+
+// mistake is a frame that breaks the protocol. Nothing after it can be trusted.
+type mistake struct{ error }
+
+// serve returns when the input has ended, and every call has its response.
+func (c *conn) serve() {
+	ended := make(chan struct{})
+	c.served.Go(func() {
+		select {
+		case <-c.server.Stopping():
+			c.beginStop()
+		case <-ended:
+		}
+	})
+	in := bufio.NewReaderSize(c, transport.ReadBufferBytes)
+	var err error
+	for err == nil {
+		err = c.readFrame(in)
+	}
+	close(ended)
+	if bad, ok := errors.AsType[mistake](err); ok {
+		transport.LingerOn(c.socket)
+		c.refuse(0, httpx.Invalid(bad.Error()))
+	}
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		c.hangUp()
+	}
+	c.served.Wait()
+}
+
+// Read reads from the socket, and fails once that has been idle for too long.
+func (c *conn) Read(b []byte) (int, error) {
+	if err := c.renewDeadline(); err != nil {
+		return 0, err
+	}
+	return c.socket.ReadUpgraded(b)
+}
+
+func (c *conn) renewDeadline() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, idle := time.Now(), c.server.HTTP.IdleTimeout
+	if c.stopping || now.Sub(c.renewed) < idle/64 {
+		return nil
+	}
+	c.renewed = now
+	return c.socket.SetReadDeadline(now.Add(idle))
+}
+
+var errStopping = &engine.Refusal{Code: engine.CodeRetry, Text: "the broker is stopping"}
+
+// beginStop tells the client to send no more calls.
+func (c *conn) beginStop() {
+	c.mu.Lock()
+	c.stopping = true
+	_ = c.socket.SetReadDeadline(time.Now().Add(grace)) //nolint:errcheck // it fails only if the read fails too
+	c.mu.Unlock()
+	c.refuse(0, errStopping)
+}
+
+var errBusy = &engine.Refusal{Code: engine.CodeOverloaded, Text: "too many calls are open at once"}
+
+// readFrame starts or cancels one call.
+func (c *conn) readFrame(in *bufio.Reader) error {
+	line, err := in.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return mistake{errLine}
+	} else if err != nil {
+		return err
+	}
+	h, err := parseHead(line[:len(line)-1])
+	if err != nil {
+		return mistake{err}
+	}
+	if h.method == nil {
+		c.cancel(h.id)
+		return nil
+	}
+	call := newCall(c, &h)
+	if _, err := io.ReadFull(in, call.Ctx.Request.Body()); err != nil {
+		return err
+	}
+	switch err := c.admit(call); {
+	case err == nil:
+		go call.serve()
+	case errors.Is(err, errBusy):
+		c.refuse(h.id, err) // this waits for a slow reader, so that nothing more is read meanwhile
+	default:
+		return err
+	}
+	return nil
+}
+
+// admit opens a call. Its goroutine must call forget and then release.
+func (c *conn) admit(call *call) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.open[call.id] != nil:
+		return mistake{fmt.Errorf("call %d is still open", call.id)}
+	case c.running == maxCalls || !c.server.Calls.Take():
+		return errBusy
+	}
+	c.open[call.id] = call
+	c.running++
+	c.served.Add(1)
+	return nil
+}
+
+// forget frees the id of a call, and reports whether others are open.
+func (c *conn) forget(id int) (others bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.open, id)
+	return len(c.open) > 0
+}
+
+func (c *conn) release() {
+	c.mu.Lock()
+	c.running--
+	c.mu.Unlock()
+	c.server.Calls.Free()
+	c.served.Done()
+}
+
+// cancel ends the wait of a call. That may have been answered meanwhile.
+func (c *conn) cancel(id int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if call := c.open[id]; call != nil {
+		call.HangUp()
+	}
+}
+
+// hangUp cancels all calls.
+func (c *conn) hangUp() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, call := range c.open {
+		call.HangUp()
+	}
+}
+
+// refuse responds with an error to a call that has not been opened, or with the id 0 about the connection.
+func (c *conn) refuse(id int, err error) {
+	r := httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: c.server, Call: &httpx.Call{}}
+	r.Refuse(err, "mux")
+	if id != 0 {
+		r.Finish()
+	}
+	response := &r.Ctx.Response
+	if c.out.add(func(dst []byte) []byte { return appendLast(dst, id, &response.Header, response.Body()) }, nil) {
+		c.out.flush()
+	}
+}

@@ -1,0 +1,90 @@
+package mux
+
+import (
+	"sync"
+
+	"queend/api/internal/transport"
+)
+
+// bufferBytes is how much output may wait for the socket before a response has to wait too, where its memory is
+// still charged to it.
+const bufferBytes = 256 << 10
+
+// writer collects frames, and sends all that have arrived in one write. It has no goroutine: whoever finds it idle
+// sends until nothing is left.
+type writer struct {
+	socket *transport.Conn
+
+	mu       sync.Mutex
+	room     sync.Cond // is signalled when next is taken
+	next     *output   // nil if nothing waits
+	flushing bool
+	err      error // of the write that has ended the connection
+}
+
+// output is the frames of one write.
+type output struct {
+	bytes []byte
+	undo  []func() // run if it fails
+}
+
+var outputs = sync.Pool{New: func() any { return new(output) }}
+
+func (w *writer) init(socket *transport.Conn) { w.socket, w.room.L = socket, &w.mu }
+
+// add appends a frame. undo may be nil, and runs if the frame cannot be written. If add returns true, the caller must
+// call flush.
+func (w *writer) add(appendFrame func(dst []byte) []byte, undo func()) (mustFlush bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.next != nil && len(w.next.bytes) >= bufferBytes {
+		w.room.Wait()
+	}
+	if w.next == nil {
+		w.next = outputs.Get().(*output) // the pool holds nothing else
+	}
+	w.next.bytes = appendFrame(w.next.bytes)
+	if undo != nil {
+		w.next.undo = append(w.next.undo, undo)
+	}
+	mustFlush, w.flushing = !w.flushing, true
+	return mustFlush
+}
+
+// flush writes until no frame waits. A failure closes the socket, which ends the reading too.
+func (w *writer) flush() {
+	for err := w.failure(); ; {
+		out := w.take(err)
+		if out == nil {
+			return
+		}
+		if err == nil {
+			err = w.socket.Send(out.bytes)
+		}
+		if err != nil {
+			transport.Abort(w.socket.NetConn())
+			for _, undo := range out.undo {
+				undo()
+			}
+		}
+		clear(out.undo)
+		out.bytes, out.undo = out.bytes[:0], out.undo[:0]
+		outputs.Put(out)
+	}
+}
+
+// take records the result of the last write, and returns the next output. nil ends the flush.
+func (w *writer) take(result error) (out *output) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out, w.next, w.err = w.next, nil, result
+	w.flushing = out != nil
+	w.room.Broadcast()
+	return out
+}
+
+func (w *writer) failure() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.err
+}
