@@ -189,7 +189,8 @@ const maxValueBytes = 8 << 20
 type Query struct {
 	Scope
 	Jobs      []Ref
-	WaitMS    int64 // how long to wait until all are final (J3)
+	WaitMS    int64           // how long to wait until all are final (J3)
+	Gone      <-chan struct{} // ends that wait if it is closed
 	Payloads  bool
 	History   bool // J10
 	MustExist bool // an unknown id is refused
@@ -203,7 +204,7 @@ func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
 	r := svc.newReader(ctx, q.Scope)
 	defer r.release()
 	if q.WaitMS > 0 {
-		if err := r.await(q.Jobs, q.WaitMS); err != nil {
+		if err := r.await(q.Jobs, q.WaitMS, q.Gone); err != nil {
 			return nil, err
 		}
 	}

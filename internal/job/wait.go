@@ -158,8 +158,8 @@ func (all *watches) TimerChanged(key state.Key) {
 	}
 }
 
-// await returns when all jobs are final or unknown, or after a time (J3).
-func (r *reader) await(refs []Ref, waitMS int64) error {
+// await returns when all jobs are final or unknown, after a time (J3), or when gone is closed.
+func (r *reader) await(refs []Ref, waitMS int64, gone <-chan struct{}) error {
 	svc := r.svc
 	var waiter *delivery.Waiter
 	svc.engine.Locked(func() { waiter = svc.delivery.NewWaiter(svc.engine.Now() + waitMS*state.Millisecond) })
@@ -196,6 +196,8 @@ func (r *reader) await(refs []Ref, waitMS int64) error {
 		membudget.From(r.ctx).Release()
 		select {
 		case <-waiter.Signal:
+		case <-gone:
+			return nil
 		case <-r.ctx.Done():
 			return engine.ErrReadDeadline
 		}

@@ -32,6 +32,9 @@ func (c *Call) HangUp() {
 	}
 }
 
+// Gone returns a channel that HangUp closes.
+func (c *Call) Gone() <-chan struct{} { return c.gone }
+
 func (c *Call) hungUp() bool {
 	select {
 	case <-c.gone:

@@ -52,6 +52,9 @@ func lookUp(r *httpx.Request, q job.Query) ([]job.Job, error) {
 	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
+	if r.Call != nil {
+		q.Gone = r.Call.Gone()
+	}
 	found, err := r.Broker.Jobs.Get(ctx, q)
 	warnOfGroup(r, found)
 	return found, err

@@ -2,9 +2,10 @@
 
 import { ANY, checkOptions, FUNCTION, milliseconds, type Rules } from './check.js';
 import { notify, OutcomeUnknown, Refused, Unavailable } from './errors.js';
+import { type Exchange, type Failure, type Response, SILENCE_MS } from './exchange.js';
 import * as exactJson from './json.js';
 import { Lane } from './lane.js';
-import { type Exchange, type Failure, Member, type PlainRequest, SILENCE_MS } from './member.js';
+import { Member, type PlainRequest } from './member.js';
 import { type Expected, isFault, read } from './response.js';
 import { backOff, pause, within } from './time.js';
 
@@ -33,8 +34,8 @@ const OPTIONS: Rules<ClientOptions> = {
 };
 
 export interface Request extends Expected {
-  /** Each lane has its own connections, so that no number of calls or waits holds up an ack or a renewal. */
-  lane?: 'call' | 'wait' | 'lease' | 'pop';
+  /** For a plain request. Each lane has its own connections, so that no number of calls holds up an ack or a renewal. */
+  lane?: 'call' | 'wait' | 'lease' | 'pop' | 'none';
   /** A second copy would have a second effect, so the request is repeated only if it certainly had none. */
   once?: boolean;
   /** By performance.now. The default follows from timeoutMs. */
@@ -63,6 +64,7 @@ export class Connection {
   readonly #token: ClientOptions['token'];
   readonly #timeoutMs: number;
   readonly #onWarning: (text: string) => void;
+  readonly #parse = (text: string) => this.#json.parse(text);
   readonly #warned = new Set<string>();
   // A worker has one pop at a time, and results.ts bounds the long polls among the waits.
   readonly #lanes = { call: new Lane(32), lease: new Lane(32), wait: new Lane(40), pop: new Lane(Infinity) };
@@ -100,7 +102,7 @@ export class Connection {
     let previous: Error | undefined;
     for (let failures = 0; ; failures++) {
       const member = this.#members[0]!;
-      const attempt = await this.#attemptInLane(member, request, deadline);
+      const attempt = await this.#attempt(member, request, deadline);
       if ('value' in attempt) return attempt.value as T;
       signal?.throwIfAborted();
       mayHaveEffect ||= attempt.mayHaveEffect && isWrite;
@@ -122,6 +124,12 @@ export class Connection {
     }
   }
 
+  /** Makes one attempt that costs no connection. It returns undefined if that is not possible, or fails. */
+  async tryMultiplexed<T>(request: Omit<Request, 'lane'>): Promise<T | undefined> {
+    const attempt = await this.#attempt(this.#members[0]!, { ...request, lane: 'none' }, Infinity);
+    return 'value' in attempt ? (attempt.value as T) : undefined;
+  }
+
   /** Returns a request for the member that has responded last, which the caller sends by itself. */
   async prepare(exchange: Exchange): Promise<PlainRequest> {
     const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
@@ -134,34 +142,49 @@ export class Connection {
     return typeof this.#token === 'function' && !wasRenewed;
   }
 
-  async #attemptInLane(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
+  async #attempt(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
+    let token = this.#token;
+    try {
+      if (typeof token === 'function') token = await within(silenceOf(request, deadline), token());
+    } catch (cause) {
+      return { cause: new Error('the function for the token has failed', { cause }), mayHaveEffect: false };
+    }
+    token = token?.trim();
+    request.signal?.throwIfAborted();
+    request.onSend?.();
+    const response = await (member.multiplex(request, token, silenceOf(request, deadline))
+      ?? this.#exchangeInLane(member, request, token, deadline));
+    if ('cause' in response) return response;
+    for (const warning of response.warnings) this.warn(warning);
+    if (request.beforeDecode) await request.beforeDecode(response.text);
+    return read(response, request, this.#parse);
+  }
+
+  async #exchangeInLane(
+    member: Member, request: Request, token: string | undefined, deadline: number,
+  ): Promise<Response | Failure> {
+    if (request.lane === 'none') return { cause: new Error('no multiplexed connection is open'), mayHaveEffect: false };
     const lane = this.#lanes[request.lane ?? 'call'];
     try {
       await lane.enter(Math.max(deadline - performance.now(), LEAST_PATIENCE_MS), request.signal);
     } catch (cause) {
       return { cause: cause as Error, mayHaveEffect: false };
     }
-    return this.#attempt(member, request, deadline).finally(() => lane.leave());
-  }
-
-  async #attempt(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
-    // A member that hangs must leave time for the others.
-    const share = (deadline - performance.now()) / (request.once ? 1 : 3);
-    const silenceMs = Math.min(Math.max(share, LEAST_PATIENCE_MS), SILENCE_MS);
-    let token = this.#token;
     try {
-      if (typeof token === 'function') token = await within(silenceMs, token());
-    } catch (cause) {
-      return { cause: new Error('the function for the token has failed', { cause }), mayHaveEffect: false };
+      request.signal?.throwIfAborted();
+      request.onSend?.();
+      const silenceMs = silenceOf(request, deadline);
+      return await (member.multiplex(request, token, silenceMs) ?? member.exchange(request, token, silenceMs));
+    } finally {
+      lane.leave();
     }
-    request.signal?.throwIfAborted();
-    request.onSend?.();
-    const response = await member.exchange(request, token?.trim(), silenceMs);
-    if ('cause' in response) return response;
-    for (const warning of response.warnings) this.warn(warning);
-    if (request.beforeDecode) await request.beforeDecode(response.text);
-    return read(response, request, (text) => this.#json.parse(text));
   }
+}
+
+/** Returns how long an attempt waits for the broker. A member that hangs must leave time for the others. */
+function silenceOf(request: Request, deadline: number): number {
+  const share = (deadline - performance.now()) / (request.once ? 1 : 3);
+  return Math.min(Math.max(share, LEAST_PATIENCE_MS), SILENCE_MS);
 }
 
 /** Returns a query string without the parameters that are undefined. */

@@ -1,6 +1,6 @@
 import { Stopped } from './errors.js';
+import type { Exchange } from './exchange.js';
 import type { Delivery, Owner } from './job.js';
-import type { Exchange } from './member.js';
 import { sendFromThread } from './thread.js';
 import { MAX_TIMER_MS } from './time.js';
 import type { Renewal } from './wire.js';

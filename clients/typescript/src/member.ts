@@ -1,33 +1,10 @@
-// One HTTP exchange. node:http takes a fraction of the CPU time of fetch.
+// The connections to one address. node:http takes a fraction of the CPU time of fetch.
 
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { type Exchange, type Failure, type Response, SILENCE_MS, verbOf } from './exchange.js';
+import { Mux } from './mux.js';
 import { onAbort } from './time.js';
-
-export interface Exchange {
-  /** The part after /api/v1. */
-  path: string;
-  /** JSON text, which makes the request a POST. */
-  body?: string;
-  method?: 'DELETE';
-  signal?: AbortSignal;
-}
-
-export const verbOf = ({ method, body }: Exchange) => method ?? (body === undefined ? 'GET' : 'POST');
-
-/** An attempt that has not succeeded. */
-export interface Failure {
-  cause: Error;
-  mayHaveEffect: boolean;
-  retryAfterMs?: number;
-}
-
-export interface Response {
-  status: number;
-  headers: http.IncomingHttpHeaders;
-  warnings: string[];
-  text: string;
-}
 
 /** A request as data that a thread can be given. */
 export interface PlainRequest {
@@ -36,8 +13,9 @@ export interface PlainRequest {
   body?: string;
 }
 
-/** The longest silence of a connection that does not count as dead. */
-export const SILENCE_MS = 30_000;
+// The least time between two attempts to open a multiplexed connection.
+const REOPEN_MS = 1000;
+const REFUSED_MS = 60_000; // after a proxy has shown that it allows none
 
 /** One address, with its open connections. Idle ones do not keep the process alive. */
 export class Member {
@@ -45,6 +23,8 @@ export class Member {
   readonly #agent: http.Agent;
   readonly #options: https.RequestOptions;
   readonly #api: string;
+  #mux?: Mux;
+  #nextUpgrade?: number; // by performance.now; undefined before the first request
 
   constructor(url: string, ca?: string | Buffer) {
     if (!/^https?:\/\//.test(url) || !URL.canParse(url)) throw new TypeError('the URL must look like http://host:6632');
@@ -64,6 +44,38 @@ export class Member {
     const { hostname, port, ca } = this.#options;
     const options = { hostname, port, ca, path: this.#api + path, method: verbOf(exchange), headers };
     return { protocol: this.#protocol === https ? 'node:https' : 'node:http', options, body };
+  }
+
+  /**
+   * Sends a request over the multiplexed connection. It returns undefined if it must be a plain one, as it must while
+   * that connection is being opened.
+   */
+  multiplex(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> | undefined {
+    const mux = this.#mux;
+    if (mux && mux.token === token && !mux.isRetired) return mux.send(this.#api, exchange, silenceMs);
+    if (this.#nextUpgrade === undefined) this.#nextUpgrade = 0; // a program that makes one request needs none
+    else if (performance.now() >= this.#nextUpgrade) this.#upgrade(token);
+    return undefined;
+  }
+
+  /** Its failure needs no report, because the plain requests meet the same cause or do the work. */
+  #upgrade(token: string | undefined): void {
+    const { options } = this.prepare({ path: '/mux' }, token);
+    const headers = { ...options.headers, connection: 'Upgrade', upgrade: 'queend-mux' };
+    const request = this.#protocol.request({ ...options, headers, agent: false, timeout: SILENCE_MS });
+    let pauseMs = REOPEN_MS;
+    this.#nextUpgrade = Infinity;
+    request.on('socket', (socket) => socket.unref()).on('timeout', () => request.destroy()).on('error', () => {});
+    request.on('upgrade', (_, socket, early) => {
+      this.#mux?.retire();
+      this.#mux = new Mux(socket, early, token);
+    });
+    request.on('response', ({ statusCode = 0 }) => {
+      if (statusCode < 500 && statusCode !== 401) pauseMs = REFUSED_MS;
+      request.destroy();
+    });
+    request.on('close', () => (this.#nextUpgrade = performance.now() + pauseMs));
+    request.end();
   }
 
   async exchange(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> {

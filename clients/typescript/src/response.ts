@@ -1,7 +1,7 @@
 // Tells the broker's responses from those of a proxy, which say nothing about what the broker would do.
 
 import { Refused } from './errors.js';
-import { type Exchange, type Failure, type Response, verbOf } from './member.js';
+import { type Exchange, type Failure, type Response, verbOf } from './exchange.js';
 
 /** The codes of a 503 that has changed nothing. */
 const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full', 'undecryptable']);

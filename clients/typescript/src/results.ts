@@ -1,7 +1,8 @@
 // Waits for the ends of any number of jobs over a bounded number of connections.
 //
 // The broker responds to a long poll for several jobs only when all have ended, so that a slow job would hold up the
-// results of the others. Therefore a few waits have a long poll each, and the rest share look-ups that do not wait.
+// results of the others. Therefore a limited number of waits have a long poll each, and the rest share look-ups that do
+// not wait. The limit is higher for the long polls that need no connection of their own.
 
 import { type Connection, POLL_MS, query } from './connection.js';
 import { backOff, pause, until } from './time.js';
@@ -9,8 +10,11 @@ import type { JobState, JobStatus } from './wire.js';
 
 const UNFINISHED: JobState[] = ['scheduled', 'waiting', 'running', 'retrying'];
 
+const WAIT = { wait: true, timeout: POLL_MS };
+
 const MAX_POLLS = 32;
 const MAX_LATER_POLLS = 16; // the rest are kept for new waits, which are likelier to end soon
+const MAX_MULTIPLEXED = 256;
 const MAX_IDS = 1000; // the broker's limit
 const GATHER_MS = 20;
 const MAX_PAUSE_MS = 1000;
@@ -26,6 +30,10 @@ export function jobPath({ queue, id }: Pick<JobName, 'queue' | 'id'>): string {
   return `/jobs/${encodeURIComponent(queue)}/${encodeURIComponent(id)}`;
 }
 
+function lookUpPath(job: JobName, more: Record<string, number | boolean>): string {
+  return `${jobPath(job)}?${query({ group: job.group, partition: job.partition, ...more })}`;
+}
+
 /** A shared look-up, which ends when none of its waits is left. */
 interface Batch {
   jobs: JobName[];
@@ -37,6 +45,7 @@ interface Batch {
 export class Results {
   readonly #gathering = new Map<string, Batch>(); // by path
   #polls = 0;
+  #multiplexed = 0;
 
   constructor(private readonly connection: Connection) {}
 
@@ -44,22 +53,32 @@ export class Results {
   async wait(job: JobName, signal?: AbortSignal): Promise<JobStatus> {
     for (let round = 0; ; round++) {
       const next = performance.now() + Math.min(backOff(round), MAX_PAUSE_MS);
-      const mayPoll = this.#polls < (round === 0 ? MAX_POLLS : MAX_LATER_POLLS);
-      const status = await (mayPoll ? this.#poll(job, signal) : this.#lookUpShared(job, signal));
+      const status = await this.#pollMultiplexed(job, signal) ?? await (
+        this.#polls < (round === 0 ? MAX_POLLS : MAX_LATER_POLLS) ? this.#poll(job, signal) : this.#lookUpShared(job, signal)
+      );
       if (!UNFINISHED.includes(status.state)) return status;
       // This also paces a long poll, to which a broker that is stopping responds at once.
       await pause(Math.max(next - performance.now(), 0), signal);
     }
   }
 
+  async #pollMultiplexed(job: JobName, signal?: AbortSignal): Promise<JobStatus | undefined> {
+    if (this.#multiplexed === MAX_MULTIPLEXED) return undefined;
+    this.#multiplexed++;
+    try {
+      return await this.connection.tryMultiplexed({ path: lookUpPath(job, WAIT), has: 'state', signal });
+    } finally {
+      this.#multiplexed--;
+    }
+  }
+
   #poll(job: JobName, signal?: AbortSignal): Promise<JobStatus> {
     this.#polls++;
-    return this.#lookUp(job, { wait: true, timeout: POLL_MS }, signal).finally(() => this.#polls--);
+    return this.#lookUp(job, WAIT, signal).finally(() => this.#polls--);
   }
 
   #lookUp(job: JobName, more: Record<string, number | boolean>, signal?: AbortSignal): Promise<JobStatus> {
-    const path = `${jobPath(job)}?${query({ group: job.group, partition: job.partition, ...more })}`;
-    return this.connection.send({ path, has: 'state', lane: 'wait', signal, deadline: Infinity });
+    return this.connection.send({ path: lookUpPath(job, more), has: 'state', lane: 'wait', signal, deadline: Infinity });
   }
 
   async #lookUpShared(job: JobName, signal?: AbortSignal): Promise<JobStatus> {
