@@ -5,7 +5,6 @@ import (
 	"io"
 	"runtime"
 	"slices"
-	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -13,36 +12,42 @@ import (
 	"queend/api/internal/transport"
 )
 
-// call is one request on a connection, with its response.
+// call is one request on a connection, with its response. It is reused with its goroutine (see pool).
 type call struct {
 	httpx.Call
-	conn *conn
-	id   int
+	conn  *conn
+	id    int
+	start chan struct{} // receives for each request, and is closed after the last
 }
 
-var calls = sync.Pool{New: func() any { return new(call) }}
+func newCall(c *conn) *call {
+	call := &call{conn: c, start: make(chan struct{}, 1)}
+	call.Memory = c.server.Reads.NewShare()
+	call.Ctx.Init2(c.socket, c.server.HTTP.Logger, false)
+	c.header.CopyTo(&call.Ctx.Request.Header)
+	c.served.Go(func() {
+		for range call.start {
+			call.serve()
+		}
+	})
+	return call
+}
 
-// newCall returns a call whose body has its length, but is still to be read.
-func newCall(c *conn, h *head) *call {
-	call := calls.Get().(*call) // the pool holds nothing else
-	request := &call.Ctx.Request
-	if call.conn != c {
-		call.conn, call.Memory = c, c.server.Reads.NewShare()
-		call.Ctx.Init2(c.socket, c.server.HTTP.Logger, false)
-		c.header.CopyTo(&request.Header)
-	}
+// read reads the body that follows a head.
+func (call *call) read(h *head, in io.Reader) error {
 	call.id = h.id
 	call.Open()
+	request := &call.Ctx.Request
 	request.Header.SetMethodBytes(h.method)
 	request.SetRequestURIBytes(h.target)
 	request.SwapBody(slices.Grow(request.SwapBody(nil)[:0], h.length)[:h.length])
-	return call
+	_, err := io.ReadFull(in, request.Body())
+	return err
 }
 
 // serve runs the handler and sends the response.
 func (call *call) serve() {
 	c, response := call.conn, &call.Ctx.Response
-	defer c.release()
 	c.server.ServeCall(&call.Call)
 	rest, err := call.sendParts(response)
 	others := c.forget(call.id)
@@ -51,14 +56,18 @@ func (call *call) serve() {
 	}
 	last := func(dst []byte) []byte { return appendLast(dst, call.id, &response.Header, rest) }
 	mustFlush := c.out.add(last, call.Undo)
-	call.recycle()
-	if !mustFlush {
-		return
+	response.ReleaseBody(maxBodyBytes)
+	response.Reset() // this also ends a streamed response
+	call.Memory.Release()
+	call.Undo = nil
+	if mustFlush {
+		if others {
+			runtime.Gosched() // those that the same commit has released can then share the write
+		}
+		c.out.flush()
 	}
-	if others {
-		runtime.Gosched() // those that the same commit has released can then share the write
-	}
-	c.out.flush()
+	c.server.Calls.Free()
+	c.calls.put(call)
 }
 
 // sendParts sends all of the body but its last part, which it returns.
@@ -87,13 +96,4 @@ func (call *call) sendPart(part []byte) error {
 		out.flush()
 	}
 	return out.failure()
-}
-
-// recycle must not be called while the call can be cancelled.
-func (call *call) recycle() {
-	call.Ctx.Response.ReleaseBody(maxBodyBytes)
-	call.Ctx.Response.Reset() // this also ends a streamed response
-	call.Memory.Release()
-	call.Undo = nil
-	calls.Put(call)
 }

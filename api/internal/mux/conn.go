@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"sync"
 	"time"
@@ -16,13 +15,8 @@ import (
 	"queend/internal/engine"
 )
 
-const (
-	// maxCalls bounds the open calls of a connection.
-	maxCalls = 1024
-
-	// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
-	grace = 500 * time.Millisecond
-)
+// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
+const grace = 500 * time.Millisecond
 
 // conn is a multiplexed connection.
 type conn struct {
@@ -30,11 +24,11 @@ type conn struct {
 	socket *transport.Conn
 	header *fasthttp.RequestHeader // of every call
 	out    writer
+	calls  pool
 	served sync.WaitGroup // counts the goroutines that may write
 
 	mu       sync.Mutex
 	open     map[int]*call // by id, until the last frame of the response is due
-	running  int           // calls that have not ended, which may wait for a slow reader
 	stopping bool
 	renewed  time.Time // the read deadline
 }
@@ -71,6 +65,7 @@ func (c *conn) serve() {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.hangUp()
 	}
+	c.calls.close()
 	c.served.Wait()
 }
 
@@ -122,34 +117,42 @@ func (c *conn) readFrame(in *bufio.Reader) error {
 		c.cancel(h.id)
 		return nil
 	}
-	call := newCall(c, &h)
-	if _, err := io.ReadFull(in, call.Ctx.Request.Body()); err != nil {
+	return c.begin(&h, in)
+}
+
+// begin reads the body of a call, and starts or refuses it.
+func (c *conn) begin(h *head, in *bufio.Reader) error {
+	call := c.calls.get(c)
+	if call != nil && !c.server.Calls.Take() {
+		c.calls.put(call)
+		call = nil
+	}
+	if call == nil {
+		c.refuse(h.id, errBusy) // this waits for a slow reader, so that nothing more is read meanwhile
+		_, err := in.Discard(h.length)
 		return err
 	}
-	switch err := c.admit(call); {
-	case err == nil:
-		go call.serve()
-	case errors.Is(err, errBusy):
-		c.refuse(h.id, err) // this waits for a slow reader, so that nothing more is read meanwhile
-	default:
+	err := call.read(h, in)
+	if err == nil {
+		err = c.register(call)
+	}
+	if err != nil {
+		c.server.Calls.Free()
+		c.calls.put(call)
 		return err
 	}
+	call.start <- struct{}{}
 	return nil
 }
 
-// admit opens a call. Its goroutine must call forget and then release.
-func (c *conn) admit(call *call) error {
+// register lets a call be cancelled.
+func (c *conn) register(call *call) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case c.open[call.id] != nil:
+	if c.open[call.id] != nil {
 		return mistake{fmt.Errorf("call %d is still open", call.id)}
-	case c.running == maxCalls || !c.server.Calls.Take():
-		return errBusy
 	}
 	c.open[call.id] = call
-	c.running++
-	c.served.Add(1)
 	return nil
 }
 
@@ -159,14 +162,6 @@ func (c *conn) forget(id int) (others bool) {
 	defer c.mu.Unlock()
 	delete(c.open, id)
 	return len(c.open) > 0
-}
-
-func (c *conn) release() {
-	c.mu.Lock()
-	c.running--
-	c.mu.Unlock()
-	c.server.Calls.Free()
-	c.served.Done()
 }
 
 // cancel ends the wait of a call. That may have been answered meanwhile.

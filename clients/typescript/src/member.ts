@@ -52,7 +52,7 @@ export class Member {
    */
   multiplex(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> | undefined {
     const mux = this.#mux;
-    if (mux && mux.token === token && !mux.isRetired) return mux.send(this.#api, exchange, silenceMs);
+    if (mux && mux.token === token && !mux.isRetired) return mux.send(exchange, silenceMs);
     if (this.#nextUpgrade === undefined) this.#nextUpgrade = 0; // a program that makes one request needs none
     else if (performance.now() >= this.#nextUpgrade) this.#upgrade(token);
     return undefined;

@@ -57,13 +57,13 @@ export class Mux {
     if (this.#awaited === 0) this.#socket.destroy();
   }
 
-  /** Returns undefined if the call must be a plain request. prefix is the part of the target before its path. */
-  send(prefix: string, exchange: Exchange, silenceMs: number): Promise<Response | Failure> | undefined {
+  /** Returns undefined if the call must be a plain request. */
+  send(exchange: Exchange, silenceMs: number): Promise<Response | Failure> | undefined {
     const { path, body = '', signal } = exchange;
     const length = Buffer.byteLength(body);
     if (this.#isRetired || this.#open.size >= MAX_CALLS || length > MAX_BODY_BYTES || path.length > MAX_PATH) return;
     const id = ++this.#lastId;
-    this.#write(`${id} ${length} ${verbOf(exchange)} ${prefix}${path}\n${body}`);
+    this.#write(`${id} ${length} ${verbOf(exchange)} /api/v1${path}\n${body}`);
     this.#usedAt = this.#ticks;
     if (this.#awaited++ === 0) this.#socket.ref();
     return new Promise((resolve) => {
