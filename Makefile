@@ -263,7 +263,7 @@ test-all: ## run test-full, and at full size the suites race, clients, console, 
 test-all: deps clients $(addprefix suite-,usual race clients console s3 model packaging hostile tools)
 
 # The tests of the benchmark program, in the suite tools, run the other rows.
-test-long: ROWS = push-1,consume,stored,keys-write,keys-held,timers-held,retained,jobs-node,jobs-python
+test-long: ROWS = push-1,consume,stored,keys-write,keys-held,timers-held,retained,jobs-node
 test-long: SHORT =
 test-long: PARALLEL = 3
 test-long: FUZZTIME = 1m

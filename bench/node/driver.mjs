@@ -1,91 +1,98 @@
-// Runs a worker of queend or BullMQ for the benchmark program: node driver.mjs SYSTEM HOST:PORT QUEUE GROUP
+// Makes the calls of a client library for the benchmark program: node driver.mjs queend|bullmq HOST:PORT
 //
-// It prints its versions, and then responds to each line of JSON on standard input with one of its own:
-//
-//   {"add":[payload, ...]}        stores jobs in BullMQ
-//   {"jobs":N,"concurrency":C}    runs a worker until it has completed N jobs
-//
-// The process serves all rounds, so that its code stays compiled. Any error ends it.
+// The package comment of ../internal/driver describes the protocol, and the rows in queend.mjs and bullmq.mjs.
 
+import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
-import { Queend } from '../../clients/typescript/dist/esm/index.js';
+import { fail, round } from './round.mjs';
+
+const PREPARERS = 256;
+
+process.on('uncaughtException', fail); // which prints the message first, and not the source
+
+const [name, address] = process.argv.slice(2);
+const library = (await (name === 'bullmq' ? import('./bullmq.mjs') : import('./queend.mjs'))).connect(address);
 
 /**
- * @typedef {object} System
- * @property {string} versions
- * @property {(payloads: unknown[]) => Promise<unknown>} [add]
- * @property {(concurrency: number, handle: (job: { data: unknown }) => Promise<void>, done: Promise<void>) => Promise<void>} run
- *   runs a worker until done resolves, and waits for its acks
+ * Calls a function with each number below count, from a number of callers.
+ * @param {number} count @param {number} callers @param {(n: number) => unknown} call
  */
-
-const [name, address, queue, group] = process.argv.slice(2);
-
-/** @param {unknown} error */
-function fail(error) {
-  console.error(error);
-  process.exit(1);
+async function each(count, callers, call) {
+  const returned = new Array(count);
+  let next = 0;
+  await Promise.all(Array.from({ length: callers }, async () => {
+    for (let n = next++; n < count; n = next++) returned[n] = await call(n);
+  }));
+  return returned;
 }
 
-/** @returns {System} */
-function queend() {
-  const jobs = new Queend({ url: `http://${address}` }).queue(queue, { group });
-  return {
-    versions: `Node.js ${process.version}`,
-    async run(concurrency, handle, done) {
-      const worker = jobs.work(handle, { concurrency, onError: fail });
-      await done;
-      await worker.stop();
-    },
-  };
-}
-
-/** @returns {Promise<System>} */
-async function bullmq() {
-  const { Queue, Worker } = await import('bullmq');
-  const [host, port] = address.split(':');
-  const connection = { host, port: Number(port) };
-  const jobs = new Queue(queue, { connection, defaultJobOptions: { removeOnComplete: true } }).on('error', fail);
-  return {
-    versions: `Node.js ${process.version}, ${jobs.metaValues.version}`,
-    add: (payloads) => jobs.addBulk(payloads.map((data) => ({ name: 'job', data }))),
-    async run(concurrency, handle, done) {
-      const worker = new Worker(queue, handle, { connection, concurrency }).on('error', fail);
-      await done;
-      await worker.close();
-      const left = await jobs.getJobCountByTypes('waiting', 'active', 'delayed', 'failed');
-      if (left > 0) fail(`${left} jobs are not completed`);
-    },
+function stopwatch() {
+  const [began, cpu] = [performance.now(), process.cpuUsage()];
+  return () => {
+    const { user, system } = process.cpuUsage(cpu);
+    return { seconds: (performance.now() - began) / 1000, cpuMicros: user + system };
   };
 }
 
 /**
- * Measures from the first call of the handler to the last, which leaves out connecting and closing.
- * The handler only keeps the payload, which the benchmark program checks afterwards.
- * @param {System} system @param {{ jobs: number, concurrency: number }} request
+ * Runs a worker until it has handled each of a number of jobs once.
+ * @param {import('./round.mjs').Handler<any>} handle @param {number} count @param {number} concurrency
  */
-async function drain(system, { jobs, concurrency }) {
-  /** @type {unknown[]} */
-  const payloads = [];
-  let began = 0;
-  let seconds = 0;
-  let cpu = process.cpuUsage();
-  let finish = () => {};
-  const done = new Promise((resolve) => (finish = () => resolve(undefined)));
-  await system.run(concurrency, async ({ data }) => {
-    const count = payloads.push(data);
-    if (count === 1) [began, cpu] = [performance.now(), process.cpuUsage()];
-    if (count !== jobs) return;
-    [seconds, cpu] = [(performance.now() - began) / 1000, process.cpuUsage(cpu)];
-    finish();
-  }, done);
-  return { seconds, cpuMicros: cpu.user + cpu.system, payloads };
+async function drain(handle, count, concurrency) {
+  const runs = new Uint8Array(count);
+  let left = count;
+  /** @type {ReturnType<typeof stopwatch> | undefined} */
+  let read;
+  /** @type {(timing: unknown) => void} */
+  let finish;
+  const finished = new Promise((resolve) => (finish = resolve));
+  const stop = library.work(async (job) => {
+    read ??= stopwatch();
+    runs[job.data.n]++;
+    try {
+      return await handle(job);
+    } finally {
+      if (--left === 0) finish(read());
+    }
+  }, concurrency);
+  const timing = await finished;
+  await stop();
+  assert.ok(runs.every((times) => times === 1), 'a job has not run exactly once');
+  return timing;
 }
 
-const system = name === 'bullmq' ? await bullmq() : queend();
-console.log(JSON.stringify(system.versions));
+/** Yields the response to each step of a round. @param {import('./round.mjs').Row<any>} row */
+async function* steps({ before, given, beside, call, work, check, reads }) {
+  const { count, callers, sample } = round;
+  const stored = reads ? sample : count;
+  let values = before ? await each(stored, PREPARERS, before) : [];
+  if (given) await drain(given, stored, PREPARERS);
+  const stop = beside && library.work(beside, callers);
+  yield {};
+
+  if (work) {
+    yield await drain(work, count, callers);
+  } else {
+    const read = stopwatch();
+    values = await each(count, callers, (n) => call?.(n % stored, values[n % stored]));
+    yield read();
+  }
+
+  await stop?.();
+  const checked = Math.min(sample, count);
+  await each(checked, PREPARERS, (i) => {
+    const n = Math.floor(i * (count - 1) / (checked - 1));
+    return check(n % stored, values[n]);
+  });
+  yield {};
+}
+
+const setup = `Node.js ${process.version}, ${library.setup}`;
+console.log(JSON.stringify({ setup, calls: Object.keys(library.rows) }));
+let current;
 for await (const line of createInterface({ input: process.stdin })) {
   const request = JSON.parse(line);
-  if (request.add) await system.add?.(request.add);
-  console.log(JSON.stringify(request.add ? {} : await drain(system, request)));
+  if (request.call) current = steps(library.rows[Object.assign(round, request).call]);
+  console.log(JSON.stringify((await current?.next())?.value));
 }
-process.exit(); // the connection of BullMQ's queue would keep the process alive
+process.exit(); // the connections of BullMQ would keep the process alive

@@ -137,9 +137,6 @@ const DrainWait = 200 * time.Millisecond
 
 // MeasureDrain consumes all stored messages and returns the metrics of that run.
 func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, error) {
-	if w, ok := b.System.(Worker); ok {
-		return b.measureWorker(w)
-	}
 	c, err := b.ConnectConsumers(ctx, how)
 	if err != nil {
 		return nil, err

@@ -56,6 +56,10 @@ type Shape struct {
 	FailPct   int            `json:"fail_pct,omitempty"`  // share of the jobs whose first attempt fails
 	Throttled int            `json:"throttled,omitempty"` // the first keys have Override, and their own latencies
 	Override  map[string]any `json:"override,omitempty"`  // of Policy
+
+	Calls   []string `json:"calls,omitempty"`   // patterns of the calls of a client to measure; none means all
+	Callers []int    `json:"callers,omitempty"` // each call is measured with each of these numbers of callers
+	Queues  int      `json:"queues,omitempty"`  // further queues, each with one waiting job
 }
 
 // PayloadSize returns the number of bytes of each payload.

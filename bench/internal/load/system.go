@@ -78,7 +78,7 @@ func (c Consumption) Own(n int) (first, step int) {
 
 // Intake checks the messages that one consumer receives and records their latencies.
 type Intake struct {
-	pool    *ConsumerPool // nil for a Worker
+	pool    *ConsumerPool
 	checker *checker
 	reader  PayloadReader
 	Clock   *clock

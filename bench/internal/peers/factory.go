@@ -20,8 +20,11 @@ type Factory struct {
 	NodeDir string // directory of driver.mjs and its packages
 }
 
+// maker describes a system on dir that is not started yet.
+type maker func(w *Factory, dir string, s load.Shape) (load.System, error)
+
 // Makers maps the name of a system to its constructor.
-var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System, error){
+var Makers = map[string]maker{
 	"queend":           newQueend,
 	sqsName:            newQueendSQS,
 	BeforeName:         newBefore,
@@ -49,10 +52,8 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 		return newNATSCluster(dir, natsAtomic)
 	},
 	"nats-3-confirmed": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATSCluster(dir, natsSure) },
-	nodeName:           newQueendNode,
-	"bullmq":           newBullMQ,
-	"queend-python":    newQueendPython,
-	"celery":           newCelery,
+	"queend-node":      withDriver(newQueend, nodeDriver("queend")),
+	"bullmq":           withDriver(newRedis, nodeDriver("bullmq")),
 	RedisName:          newRedis,
 	"postgres":         func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
 }
@@ -79,6 +80,8 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("window_seconds does not apply to %s", name)
 	case s.WindowSeconds > 0 && configured:
 		return errors.New("window_seconds excludes options, jobs and dedup_off")
+	case s.Queues > 0 && !strings.HasPrefix(name, "queend"):
+		return fmt.Errorf("queues do not apply to %s", name)
 	case name == "queend" || name == BeforeName:
 		return nil
 	case s.Orders > 0 || s.HashedNames || s.LimitMB > 0:
@@ -89,7 +92,7 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("jobs, policy and options do not apply to %s", name)
 	case s.SDK || s.Keys || s.DelayMS > 0 || s.Bucket:
 		return fmt.Errorf("sdk, keys, delay_ms and bucket do not apply to %s", name)
-	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:
+	case size == load.PayloadBytes, len(s.Callers) > 0, name == "floor", name == RedisName && size < load.PayloadBytes:
 		return nil
 	}
 	return fmt.Errorf("%s cannot be measured with payloads of %d bytes", name, size)

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Usage is the resources that a server has used so far.
@@ -23,7 +25,7 @@ type Usage struct {
 func (p *Process) Usage() (Usage, error) {
 	var sum Usage
 	for _, pid := range p.pids() {
-		u, err := usageOf(pid, p.Tree)
+		u, err := usageOf(pid)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ESRCH) {
 			return Usage{}, err
 		}
@@ -77,9 +79,9 @@ func diskWrote(dir string) (int64, error) {
 	return sectors * 512, err
 }
 
-// usageOf returns the usage of one process. single means that it has only one thread.
-func usageOf(pid int, single bool) (u Usage, err error) {
-	if u.CPU, err = cpuOf(pid, single); err != nil {
+// usageOf returns the usage of one process.
+func usageOf(pid int) (u Usage, err error) {
+	if u.CPU, err = cpuOf(pid); err != nil {
 		return u, err
 	}
 	pss, err := ProcNumber(fmt.Sprintf("/proc/%d/smaps_rollup", pid), "Pss:")
@@ -90,32 +92,14 @@ func usageOf(pid int, single bool) (u Usage, err error) {
 	return u, nil
 }
 
-// cpuOf returns the CPU time of one process. For a single thread it is available in
-// nanoseconds. Otherwise it comes in ticks, which would be too coarse for a tree of many
-// short-lived processes.
-func cpuOf(pid int, single bool) (time.Duration, error) {
-	if single {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/schedstat", pid))
-		if err != nil {
-			return 0, err
-		}
-		first, _, _ := bytes.Cut(text, []byte(" "))
-		ns, err := strconv.ParseInt(string(first), 10, 64)
-		return time.Duration(ns), err
+// cpuOf reads the CPU-time clock of a process. The ticks of /proc would be too coarse for a short round.
+func cpuOf(pid int) (time.Duration, error) {
+	var used unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|2), &used) // the ID that clock_getcpuclockid(3) returns
+	if errors.Is(err, unix.EINVAL) {
+		return 0, syscall.ESRCH
 	}
-	fields, err := statOf(pid)
-	if err != nil {
-		return 0, err
-	}
-	ticks := int64(0)
-	for _, field := range fields[11:13] { // utime and stime
-		n, err := strconv.ParseInt(string(field), 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * (time.Second / 100), nil // USER_HZ is 100 everywhere
+	return time.Duration(used.Nano()), err
 }
 
 // statOf returns the fields of /proc/<pid>/stat, from the third on.

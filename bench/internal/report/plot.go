@@ -32,7 +32,7 @@ func (d *Data) pictures(l RowLine) []picture {
 		}
 	}
 	l.Results = good
-	compares := len(good) > 1 && d.tables == nil
+	compares := len(good) > 1 && d.tables == nil && !l.hasCalls()
 	if compares && good[0].Shape.Rate == 0 && good[0].Median["msg_per_s"] > 0 {
 		add("rate", plotRates)
 	}

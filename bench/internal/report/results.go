@@ -4,6 +4,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ type RowLine struct {
 type Result struct {
 	Entry   string                    `json:"entry"`
 	System  string                    `json:"system"`
+	Call    Call                      `json:"call,omitzero"`
 	Shape   load.Shape                `json:"load"`
 	Promise string                    `json:"acknowledges,omitempty"`
 	Missing string                    `json:"missing,omitempty"` // why it was not measured
@@ -62,24 +64,48 @@ type check struct {
 	Why   string  `json:"why,omitempty"` // why the target could not be evaluated
 
 	Withdrawn bool `json:"withdrawn,omitempty"`
+
+	// In a row of calls, a target has a check for each call.
+	Call    Call   `json:"call,omitzero"`
+	Of      string `json:"of,omitempty"`
+	Against string `json:"against,omitempty"`
 }
 
 // Judge compares the results of a row with its targets.
 func (l *RowLine) Judge(targets []Goal) {
-	for _, t := range targets {
-		c := check{Claim: t.Claim, Want: t.want(), Withdrawn: t.Withdrawn}
-		of := t.Of
-		if of == "" {
-			of = l.Results[0].Entry
-		}
-		if got, err := l.value(of, t); err != nil {
-			c.Why = err.Error()
-		} else {
-			c.Got = load.Round4(got)
-			c.Met = (t.Min == nil || got >= *t.Min) && (t.Max == nil || got <= *t.Max)
-		}
-		l.Checks = append(l.Checks, c)
+	if l.hasCalls() {
+		l.judgeCalls(targets)
+		return
 	}
+	for _, t := range targets {
+		l.Checks = append(l.Checks, l.judge(cmp.Or(t.Of, l.Results[0].Entry), t))
+	}
+}
+
+// judge compares one entry with a target.
+func (l *RowLine) judge(of string, t Goal) check {
+	c := check{Claim: t.Claim, Want: t.want(), Withdrawn: t.Withdrawn}
+	if got, err := l.value(of, t); err != nil {
+		c.Why = err.Error()
+	} else {
+		c.Got = load.Round4(got)
+		tooLow, tooHigh := t.Min != nil && got < *t.Min, t.Max != nil && got > *t.Max
+		c.Met = !tooLow && !tooHigh
+	}
+	return c
+}
+
+// verdict returns the figure and the outcome as a table shows them.
+func (c check) verdict() (got, mark string) {
+	switch {
+	case c.Why != "":
+		return c.Why, "not known"
+	case c.Withdrawn:
+		return decimal(c.Got), "withdrawn"
+	case c.Met:
+		return decimal(c.Got), "met"
+	}
+	return decimal(c.Got), "missed"
 }
 
 func (t Goal) want() string {
@@ -174,4 +200,8 @@ type Goal struct {
 	Claim   string   `json:"claim"` // the target in words, for the report
 
 	Withdrawn bool `json:"withdrawn,omitempty"` // the figure is reported, but no longer judged
+
+	// In a row of calls, an entry's call has the first target that selects it.
+	Calls   []string `json:"calls,omitempty"`   // patterns; none selects all
+	Callers int      `json:"callers,omitempty"` // 0 selects any number
 }

@@ -87,7 +87,6 @@ var columns = slices.Concat(mainColumns, []column{
 	{"peak RSS of the restore MB", "restore_peak_rss_mb", 1, 0},
 	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},
-	{"worker CPU us/msg", "worker_cpu_us_per_msg", 1, 2},
 	{"written B/msg", "written_bytes_per_msg", 1, 0},
 	{"files", "files", 1, 0},
 	{"stolen %", "stolen_pct", 1, 1},
@@ -129,16 +128,8 @@ func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
 func (d *Data) summary(b *strings.Builder) {
 	b.WriteString("| Scenario | Target | Wanted | Measured | |\n| --- | --- | --- | --- | --- |\n")
 	for _, row := range d.Rows {
-		for _, c := range row.Checks {
-			got, mark := decimal(c.Got), "missed"
-			switch {
-			case c.Why != "":
-				got, mark = c.Why, "not known"
-			case c.Withdrawn:
-				mark = "withdrawn"
-			case c.Met:
-				mark = "met"
-			}
+		for _, c := range row.worstChecks() {
+			got, mark := c.verdict()
 			fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", row.Name, c.Claim, c.Want, got, mark)
 		}
 	}
@@ -159,9 +150,12 @@ func (d *Data) section(b *strings.Builder, l RowLine, dir string) {
 		fmt.Fprintf(b, " of %g s", l.Seconds)
 	}
 	b.WriteString(".\n\n")
-	if d.tables != nil {
+	switch {
+	case l.hasCalls():
+		l.callTable(b)
+	case d.tables != nil:
 		l.table(b, mainColumns)
-	} else {
+	default:
 		l.table(b, columns)
 		l.others(b)
 	}

@@ -22,6 +22,7 @@ type contender struct {
 	how       load.Consumption
 	overall   load.Metrics  // metrics of the whole run, which no round has
 	cpuBefore time.Duration // the server's CPU time before the first round of a filled row
+	callRate  float64       // of the last round of a client's call, per second
 }
 
 // measureRounds measures the rows in which all systems get the same load: pushing, draining a
@@ -164,6 +165,8 @@ func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duratio
 	switch f.Kind {
 	case "calls":
 		return s.measureCalls(ctx, d)
+	case "clients":
+		return s.roundOfCalls(ctx, d.Seconds(), d > 0)
 	case "consume":
 		if err := s.Run(ctx, s.feeders, load.Pace{Messages: int64(s.Fixture.Shape.Backlog)}, nil); err != nil {
 			return nil, err
@@ -189,7 +192,7 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		s.Checked, err = s.Verify(ctx, len(s.Sent))
 	case "filled":
 		s.Checked, err = s.checkFilled(ctx)
-	case "calls", "jobcost", "jobscale":
+	case "calls", "clients", "jobcost", "jobscale":
 		s.Checked = s.Total // each caller has checked what it has got
 	case "active":
 		s.Checked, err = drainRest(ctx, s.Fixture)

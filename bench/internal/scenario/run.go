@@ -40,6 +40,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"jobcost":  runJobCost,
 	"jobscale": runJobScale,
 
+	"clients":    runClients,
 	"jobresults": runJobResults,
 	"joblookups": runJobLookUps,
 
@@ -60,6 +61,8 @@ type runner struct {
 	files    string // directory of scenario files; empty for the built-in ones
 	rows     string
 	systems  string
+	calls    string
+	callers  int
 	quick    bool
 	rounds   int
 	seconds  float64
@@ -76,8 +79,10 @@ func RunRows(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&r.rows, "rows", "",
 		"only these rows, by name, separated by commas; all is every row but soak, sustained and orders*")
 	flags.StringVar(&r.systems, "systems", "", "only these systems, separated by commas")
+	flags.StringVar(&r.calls, "calls", "", "only these calls of a client, separated by commas; * matches any text")
+	flags.IntVar(&r.callers, "callers", 0, "callers of a client instead of the numbers in the row's file")
 	flags.StringVar(&r.Before, "before", "", "another broker binary, measured beside the first where a row allows it")
-	flags.StringVar(&r.NodeDir, "node", "bench/node", "directory of the driver of the Node.js workers")
+	flags.StringVar(&r.NodeDir, "node", "bench/node", "directory of the driver of the Node.js clients")
 	flags.StringVar(&r.Profile, "profile", "", "fetch a profile of the broker for every row: cpu, mem, mutex, block or trace; needs -out")
 	flags.BoolVar(&r.quick, "quick", false, "small loads: does it work, and roughly how fast")
 	flags.IntVar(&r.rounds, "rounds", 0, "rounds of each row instead of what its file says")
@@ -123,6 +128,12 @@ func (r *runner) read() ([]*scenarioFile, error) {
 		}
 		if r.seconds > 0 {
 			f.Seconds = r.seconds
+		}
+		if r.calls != "" {
+			f.Calls = strings.Split(r.calls, ",")
+		}
+		if r.callers > 0 {
+			f.Callers = []int{r.callers}
 		}
 		if r.systems != "" {
 			f.only(strings.Split(r.systems, ","))

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Call is what a result of a row of calls has measured. Such a row has a result for each call of each entry.
+type Call struct {
+	Name    string `json:"name"`
+	Callers int    `json:"callers"`
+}
+
+func (c Call) String() string { return fmt.Sprintf("%s/%d", c.Name, c.Callers) }
+
+// Selects reports whether one of the patterns matches the name of a call, or there are none.
+func Selects(patterns []string, name string) bool {
+	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, err := path.Match(pattern, name)
+		return err == nil && matches
+	})
+}
+
+func (l *RowLine) hasCalls() bool { return len(l.Results) > 0 && l.Results[0].Call != Call{} }
+
+// only returns a row that has the results of one call.
+func (l *RowLine) only(call Call) *RowLine {
+	return &RowLine{Results: slices.DeleteFunc(slices.Clone(l.Results), func(r Result) bool { return r.Call != call })}
+}
+
+// judgeCalls checks each result against the first target that selects it, unless the peer has no such call.
+func (l *RowLine) judgeCalls(targets []Goal) {
+	for _, r := range l.Results {
+		i := slices.IndexFunc(targets, func(t Goal) bool {
+			isEntry := cmp.Or(t.Of, l.Results[0].Entry) == r.Entry
+			return isEntry && Selects(t.Calls, r.Call.Name) && cmp.Or(t.Callers, r.Call.Callers) == r.Call.Callers
+		})
+		if i < 0 || len(targets[i].Against) == 0 {
+			continue
+		}
+		call, peer := l.only(r.Call), targets[i].Against[0]
+		if slices.ContainsFunc(call.Results, func(r Result) bool { return r.Entry == peer }) {
+			c := call.judge(r.Entry, targets[i])
+			c.Call, c.Of, c.Against = r.Call, r.Entry, peer
+			l.Checks = append(l.Checks, c)
+		}
+	}
+}
+
+// worstChecks returns one check for each target. In a row of calls, it is that of the worst call.
+func (l *RowLine) worstChecks() []check {
+	if !l.hasCalls() {
+		return l.Checks
+	}
+	var worst []check
+	for _, c := range l.Checks {
+		switch i := slices.IndexFunc(worst, func(other check) bool { return other.Claim == c.Claim }); {
+		case i < 0:
+			worst = append(worst, c)
+		case c.isWorseThan(worst[i]):
+			worst[i] = c
+		}
+	}
+	for i, c := range worst {
+		worst[i].Claim += "; the worst is " + c.Call.String()
+	}
+	return worst
+}
+
+// isWorseThan compares two checks of one target. A figure that is not known is the worst.
+func (c check) isWorseThan(other check) bool {
+	switch {
+	case c.Why != "" || other.Why != "":
+		return other.Why == ""
+	case strings.HasPrefix(c.Want, "<="):
+		return c.Got > other.Got
+	}
+	return c.Got < other.Got
+}
+
+// callTable writes a line for each result, except that a peer is on the lines of those that it is compared with.
+func (l *RowLine) callTable(b *strings.Builder) {
+	const figures = " calls/s | server CPU us | client CPU us |"
+	b.WriteString("| Call | Callers | Entry |" + figures + " Against |" + figures + " Ratio | Wanted | |\n")
+	b.WriteString("| --- | ---: |" + strings.Repeat(" --- | ---: | ---: | ---: |", 2) + " ---: | --- | --- |\n")
+	for _, r := range l.Results {
+		if slices.ContainsFunc(l.Checks, func(c check) bool { return c.Call == r.Call && c.Against == r.Entry }) {
+			continue
+		}
+		fmt.Fprintf(b, "| %s | %d | %s |", r.Call.Name, r.Call.Callers, r.callCells())
+		i := slices.IndexFunc(l.Checks, func(c check) bool { return c.Call == r.Call && c.Of == r.Entry })
+		if i < 0 {
+			b.WriteString(strings.Repeat(" |", 7) + "\n")
+			continue
+		}
+		c := l.Checks[i]
+		peer := slices.IndexFunc(l.Results, func(p Result) bool { return p.Call == r.Call && p.Entry == c.Against })
+		got, mark := c.verdict()
+		if c.Why != "" {
+			got = "" // the cells of the entries give the reason
+		}
+		fmt.Fprintf(b, " %s | %s | %s | %s |\n", l.Results[peer].callCells(), got, c.Want, mark)
+	}
+	b.WriteString("\n")
+}
+
+func (r *Result) callCells() string {
+	switch {
+	case r.Missing != "":
+		return fmt.Sprintf("%s | missing: %s | |", r.Entry, r.Missing)
+	case r.Void != "":
+		return fmt.Sprintf("%s | void: %s | |", r.Entry, r.voidSummary())
+	}
+	return fmt.Sprintf("%s | %.0f | %.1f | %.1f",
+		r.Entry, r.Median["msg_per_s"], r.Median["server_cpu_us_per_msg"], r.Median["client_cpu_us_per_msg"])
+}
