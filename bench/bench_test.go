@@ -5,18 +5,21 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"queend/bench/internal/benchtest"
+	"queend/bench/internal/driver"
 	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
 )
 
 // Most rows last for a fixed time, so their tests run in parallel. Those that check a rate or a delay do not.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == peers.ServeFloorName || os.Args[1] == peers.ServeNATSName) {
-		main() // this process was started to be a floor or a peer
+	hidden := []string{peers.ServeFloorName, peers.ServeNATSName, driver.Command}
+	if len(os.Args) > 1 && slices.Contains(hidden, os.Args[1]) {
+		main() // this process was started to be a floor, a peer or a driver
 	}
 	os.Exit(benchtest.Run(m))
 }
@@ -27,6 +30,12 @@ func bench(t *testing.T, args ...string) string {
 	if testing.Short() {
 		t.Skip("-short runs no benchmark; make test-long runs all")
 	}
+	return benchAlways(t, args...)
+}
+
+// benchAlways is bench for a test that also runs with -short.
+func benchAlways(t *testing.T, args ...string) string {
+	t.Helper()
 	var out, errOut bytes.Buffer
 	args = append(args, "-binary", benchtest.Binary, "-dir", t.TempDir())
 	if code := run(t.Context(), args, &out, &errOut); code != 0 {
@@ -94,15 +103,23 @@ func TestARowWithRandomIDsRunsBesideAnOlderBinary(t *testing.T) {
 	}
 }
 
-// make test SUITE=bench runs jobs-node, for which it installs BullMQ.
-func TestTheNodeWorkerIsMeasured(t *testing.T) {
-	t.Parallel()
-	if _, err := os.Stat("../clients/typescript/dist"); err != nil {
-		t.Skip(err)
+// A call without its effect voids the row. A library that is not installed is reported as missing.
+func TestEveryCallOfTheClientsHasItsEffect(t *testing.T) {
+	rows := "calls-node,calls-python,calls-go"
+	if !testing.Short() {
+		rows += ",calls-size,jobs-node,jobs-policy"
 	}
-	out := bench(t, "run", "-quick", "-rows", "jobs-policy", "-node", "node")
-	if !strings.Contains(out, "| worker CPU us/msg |") {
-		t.Errorf("the worker has not run:\n%s", out)
+	out := benchAlways(t, "run", "-quick", "-rows", rows, "-node", "node")
+	if !strings.Contains(out, "| work-progress | 4 | queend-go |") {
+		t.Errorf("a call is not measured:\n%s", out)
+	}
+}
+
+func TestCallsArePickedByPattern(t *testing.T) {
+	out := benchAlways(t, "run", "-quick", "-rows", "calls-go", "-systems", "queend-go",
+		"-calls", "cancel*,status", "-callers", "2")
+	if strings.Count(out, " | 2 | queend-go |") != 3 {
+		t.Errorf("want three calls with two callers:\n%s", out)
 	}
 }
 

@@ -6,8 +6,8 @@
 //	bench run -help    shows the flags of one
 //
 // The packages under internal import only those before them in this list: cli (shared flags),
-// client (HTTP), process (server processes), load (load generator), peers (the measured
-// systems), report (results) and scenario (benchmark rows).
+// client (HTTP), process (server processes), load (load generator), driver (calls through client
+// libraries), peers (the measured systems), report (results) and scenario (benchmark rows).
 package main
 
 import (
@@ -21,6 +21,7 @@ import (
 	"syscall"
 
 	"queend/bench/internal/cli"
+	"queend/bench/internal/driver"
 	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
 	"queend/bench/internal/scenario"
@@ -34,12 +35,13 @@ type command struct {
 }
 
 // commands returns the subcommands in the order they are listed. Those without a summary are
-// hidden: bench uses them to start itself as a server.
+// hidden: bench uses them to start itself as a server or a driver.
 func commands() []command {
 	return []command{
 		{"run", "measure the rows of docs/results/benchmarks.md, the broker and its peers in turn, and write a report", scenario.RunRows},
 		{"guard", "short turns of the broker and an earlier one; fails if a message takes more CPU time", scenario.RunGuard},
 		{"report", "make tables and plots from the results of earlier runs", report.Run},
+		{driver.Command, "", driver.Run},
 		{peers.ServeFloorName, "", peers.RunServeFloor},
 		{peers.ServeNATSName, "", peers.RunServeNATS},
 	}

@@ -1,112 +1,197 @@
-"""Runs a worker of queend or Celery for the benchmark program: python driver.py SYSTEM HOST:PORT QUEUE GROUP
+"""Makes the calls of a client library for the benchmark program: python driver.py queend|asyncio|celery HOST:PORT
 
-The protocol is that of ../node/driver.mjs. Each round runs in a new process, because Celery's worker starts only once.
+The package comment of ../internal/driver describes the protocol, and the rows in queend_rows.py and celery_rows.py.
+Each worker runs in a new process, because that of Celery starts only once and needs the main thread.
 """
 
+import asyncio
+import inspect
+import itertools
 import json
 import multiprocessing
 import os
 import platform
-import signal
 import sys
 import threading
 import time
-from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor
+import traceback
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.connection import Connection
 from typing import Any
 
-import celery
-import redis
+from rounds import Data, Library, Round, Row
 
-import queend
+NAME, ADDRESS = sys.argv[1:]
+PREPARERS = 16
+THREADS = ThreadPoolExecutor(1024)  # they last for all rounds, because Celery has connections for each
+PROCESSES = multiprocessing.get_context("forkserver")  # a fork of this process could inherit a lock that is held
 
-SYSTEM, ADDRESS, QUEUE, GROUP = sys.argv[1:]
-
-
-class Round:
-    """Measures from the first call of the handler to the last, and keeps the payloads for the benchmark's check."""
-
-    def __init__(self, jobs: int, stop: Callable[[], None]) -> None:
-        self._jobs, self._stop = jobs, stop
-        self._lock = threading.Lock()
-        self._payloads: list[object] = []
-        self._times: list[tuple[float, float]] = []
-
-    def handle(self, payload: object) -> None:
-        with self._lock:
-            self._payloads.append(payload)
-            count = len(self._payloads)
-            if count in (1, self._jobs):
-                self._times.append((time.perf_counter(), time.process_time()))
-        if count == self._jobs:
-            self._stop()
-
-    def report(self) -> dict[str, object]:
-        (began, cpu_before), (ended, cpu_after) = self._times
-        return {"seconds": ended - began, "cpuMicros": (cpu_after - cpu_before) * 1e6, "payloads": self._payloads}
+Timing = dict[str, float]
 
 
-def drain_queend(jobs: int, concurrency: int) -> dict[str, object]:
-    queue: queend.Queue[object, None] = queend.Client(f"http://{ADDRESS}").queue(QUEUE, group=GROUP)
-    measured = Round(jobs, lambda: worker.stop())
-    worker = queue.worker(lambda job: measured.handle(job.data), concurrency=concurrency)
-    worker.run()
-    return measured.report()
+def connect() -> Library:
+    if NAME == "celery":
+        from celery_rows import Celery
+
+        return Celery(ADDRESS)
+    from queend_rows import Queend
+
+    return Queend(ADDRESS, is_async=NAME == "asyncio")
 
 
-def celery_app() -> Any:
-    app = celery.Celery(broker=f"redis://{ADDRESS}")
-    app.conf.update(task_default_queue=QUEUE, task_acks_late=True, task_ignore_result=True)
-    return app
+def stopwatch() -> Callable[[], Timing]:
+    began, cpu = time.perf_counter(), time.process_time()
+    return lambda: {"seconds": time.perf_counter() - began, "cpuMicros": (time.process_time() - cpu) * 1e6}
 
 
-def drain_celery(jobs: int, concurrency: int) -> dict[str, object]:
-    measured = Round(jobs, lambda: os.kill(os.getpid(), signal.SIGTERM))
-    app = celery_app()
+def in_threads(count: int, callers: int, call: Callable[[int], object]) -> list[Any]:
+    """Calls a function with each number below count, from a number of callers."""
+    returned: list[Any] = [None] * count
+    numbers = iter(range(count))
 
-    def job(payload: object) -> None:
-        measured.handle(payload)
+    def caller() -> None:
+        for n in numbers:
+            returned[n] = call(n)
 
-    app.task(name="job", shared=False)(job)
-    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # the worker prints its shutdown
-    alone = {"without_gossip": True, "without_mingle": True, "without_heartbeat": True}
-    app.Worker(pool="solo", concurrency=1, prefetch_multiplier=concurrency, quiet=True, **alone).start()
-    if left := redis.Redis.from_url(f"redis://{ADDRESS}").llen(QUEUE):
-        raise RuntimeError(f"{left} jobs are not completed")
-    return measured.report()
+    for running in [THREADS.submit(caller) for _ in range(callers)]:
+        running.result()
+    return returned
 
 
-def add_to_celery(payloads: list[object]) -> dict[str, object]:
-    with celery_app() as app, app.producer_or_acquire() as producer:
-        for payload in payloads:
-            app.send_task("job", [payload], producer=producer)
-    return {}
+async def in_tasks(count: int, callers: int, call: Callable[[int], Any]) -> list[Any]:
+    returned: list[Any] = [None] * count
+    numbers = iter(range(count))
+
+    async def caller() -> None:
+        for n in numbers:
+            returned[n] = await call(n)
+
+    await asyncio.gather(*(caller() for _ in range(callers)))
+    return returned
 
 
-def end_with_parent() -> None:
-    """The benchmark program kills only the driver, and then waits until nothing has its output open."""
+def run_worker(r: Round, parent: Connection) -> None:
+    """Reports when it is ready, and waits for a message. A measured worker then sends its timing after the last job.
 
-    def watch() -> None:
-        if parent := multiprocessing.parent_process():
-            parent.join()
-            os._exit(1)
+    One that runs beside the calls responds to a second message with its CPU time since the first.
+    """
+    library = connect()
+    row = library.rows(r)[r.call]
+    handler = row.work or row.beside
+    assert handler
+    seen: list[int] = []
+    watches: dict[str, Callable[[], Timing]] = {}
+    ended = itertools.count(1)
 
-    threading.Thread(target=watch, daemon=True).start()
+    def begin(data: Data) -> None:
+        if not seen:
+            watches.setdefault("jobs", stopwatch())
+        seen.append(data["n"])
+
+    def end() -> None:
+        if next(ended) == r.count and row.work:
+            parent.send(watches["jobs"]())
+
+    def handle(job: object, data: Data) -> object:
+        begin(data)
+        try:
+            return handler(job, data)
+        finally:
+            end()
+
+    async def handle_async(job: object, data: Data) -> object:
+        begin(data)
+        try:
+            returned = handler(job, data)
+            return await returned if inspect.isawaitable(returned) else returned
+        finally:
+            end()
+
+    def ready() -> None:
+        parent.send(None)
+        parent.recv()
+        watches["worker"] = stopwatch()
+        threading.Thread(target=report_cpu, daemon=True).start()
+
+    def report_cpu() -> None:
+        parent.recv()
+        parent.send(watches["worker"]())
+
+    library.work(r, handle_async if NAME == "asyncio" else handle, ready)
+    assert not row.work or sorted(seen) == list(range(r.count)), "a job has not run exactly once"
+
+
+class Worker:
+    """The process of a worker, which run_worker describes."""
+
+    def __init__(self, r: Round) -> None:
+        self.pipe, theirs = PROCESSES.Pipe()
+        self._process = PROCESSES.Process(target=run_worker, args=(r, theirs))
+        self._process.start()
+        theirs.close()
+        self.pipe.recv()
+
+    def ask(self) -> Any:
+        self.pipe.send(None)
+        return self.pipe.recv()
+
+    def stop(self) -> None:
+        self._process.terminate()
+        self._process.join()
+        assert self._process.exitcode == 0, f"the worker has ended with code {self._process.exitcode}"
+
+
+def steps(r: Round, row: Row, loop: asyncio.AbstractEventLoop) -> Iterator[object]:
+    """Yields the response to each step of a round."""
+    stored = r.sample if row.reads else r.count
+    values = in_threads(stored, PREPARERS, row.before) if row.before else [None] * stored
+    worker = Worker(r) if row.work or row.beside else None
+    yield {}
+
+    def call(n: int) -> object:
+        assert row.call
+        return row.call(n % stored, values[n % stored])
+
+    if worker and row.work:
+        yield worker.ask()
+    else:
+        if worker:
+            worker.pipe.send(None)
+        read = stopwatch()
+        if NAME == "asyncio":
+            values = loop.run_until_complete(in_tasks(r.count, r.callers, call))
+        else:
+            values = in_threads(r.count, r.callers, call)
+        timing = read()
+        timing["cpuMicros"] += worker.ask()["cpuMicros"] if worker else 0
+        yield timing
+
+    if worker:
+        worker.stop()
+    checked = min(r.sample, r.count)
+    for n in (i * (r.count - 1) // (checked - 1) for i in range(checked)):
+        assert row.check(n % stored, values[n]), f"call {n} has not had its effect"
+    yield {}
 
 
 def main() -> None:
-    versions = f"Python {platform.python_version()}"
-    print(json.dumps(f"{versions}, Celery {celery.__version__}" if SYSTEM == "celery" else versions), flush=True)
+    responses = open(os.dup(sys.stdout.fileno()), "w", buffering=1)  # noqa: SIM115
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # so no worker prints into the responses, or keeps them open
+    PROCESSES.set_forkserver_preload(["celery.apps.worker", "celery_rows"] if NAME == "celery" else ["queend_rows"])
+    library, loop = connect(), asyncio.new_event_loop()
+    setup = f"Python {platform.python_version()}, {library.setup}"
+    print(json.dumps({"setup": setup, "calls": list(library.rows(Round()))}), file=responses)
     for line in sys.stdin:
-        request = json.loads(line)
-        if "add" in request:
-            response = add_to_celery(request["add"])
-        else:
-            with ProcessPoolExecutor(1, multiprocessing.get_context("fork"), end_with_parent) as child:
-                drain = drain_celery if SYSTEM == "celery" else drain_queend
-                response = child.submit(drain, request["jobs"], request["concurrency"]).result()
-        print(json.dumps(response, separators=(",", ":")), flush=True)
+        if request := json.loads(line):
+            r = Round(**request)
+            current = steps(r, library.rows(r)[r.call], loop)
+        print(json.dumps(next(current)), file=responses)
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except Exception as error:
+        print(repr(error), traceback.format_exc(), sep="\n", file=sys.stderr, flush=True)
+        os._exit(1)  # without waiting for callers or a worker

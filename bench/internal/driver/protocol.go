@@ -1,5 +1,5 @@
 // Package driver defines the protocol of the drivers, which are the processes that call a server through a client
-// library. Those for Node.js and Python are in bench/node and bench/python.
+// library. It also is the driver for Go. Those for Node.js and Python are in bench/node and bench/python.
 //
 // A driver gets the name of a library and the address of its server as arguments. It writes a [Hello] as a line of
 // JSON, and then responds to each line on its standard input with one of its own. A round has three such steps:

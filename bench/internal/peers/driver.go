@@ -68,6 +68,27 @@ func nodeDriver(library string) func(*Factory) driverProgram {
 	}
 }
 
+// pythonDriver finds the driver and its Python in the checkout that has the driver for Node.js.
+func pythonDriver(library string) func(*Factory) driverProgram {
+	return func(w *Factory) driverProgram {
+		root := filepath.Join(w.NodeDir, "../..")
+		python, dir := filepath.Join(root, "bin/bench-python/bin/python"), filepath.Join(root, "bench/python")
+		modules := filepath.Join(root, "clients/python") + ":" + dir
+		return driverProgram{
+			args:  []string{python, filepath.Join(dir, "driver.py"), library},
+			env:   []string{"PYTHONPATH=" + modules, "PYTHONDONTWRITEBYTECODE=1"},
+			needs: map[string]string{python: "bin/bench-python"},
+		}
+	}
+}
+
+// goDriver is this program in another process, so that the CPU time of the calls is known.
+func goDriver(library string) func(*Factory) driverProgram {
+	return func(*Factory) driverProgram {
+		return driverProgram{args: []string{"/proc/self/exe", driver.Command, library}}
+	}
+}
+
 // withDriver returns the constructor of a server with a driver.
 func withDriver(newServer maker, describe func(*Factory) driverProgram) maker {
 	return func(w *Factory, dir string, s load.Shape) (load.System, error) {

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -94,4 +95,17 @@ func (r *redisPeer) clear(ctx context.Context) error {
 	}
 	_, err = c.line()
 	return err
+}
+
+func (p *postgresPeer) durability() string {
+	return "the server is PostgreSQL with " + strings.Join(postgresSettings, " ")
+}
+
+func (p *postgresPeer) clear(ctx context.Context) error {
+	c, err := p.connect(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = c.Exec(ctx, "TRUNCATE river_job")
+	return errors.Join(err, c.Close(ctx))
 }

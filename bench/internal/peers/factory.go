@@ -1,6 +1,7 @@
 // Package peers implements [load.System] for everything that bench measures: queend itself, the
 // floor (an HTTP server that only appends and syncs), NATS with and without JetStream, the streams
-// of Valkey or Redis, BullMQ, Celery and PostgreSQL. To add a system, list its constructor in [Makers].
+// of Valkey or Redis, PostgreSQL, and BullMQ, Celery and River on those. To add a system, list its
+// constructor in [Makers].
 package peers
 
 import (
@@ -54,8 +55,13 @@ var Makers = map[string]maker{
 	"nats-3-confirmed": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATSCluster(dir, natsSure) },
 	"queend-node":      withDriver(newQueend, nodeDriver("queend")),
 	"bullmq":           withDriver(newRedis, nodeDriver("bullmq")),
+	"queend-python":    withDriver(newQueend, pythonDriver("queend")),
+	"queend-asyncio":   withDriver(newQueend, pythonDriver("asyncio")),
+	"celery":           withDriver(newRedis, pythonDriver("celery")),
+	"queend-go":        withDriver(newQueend, goDriver("queend")),
+	"river":            withDriver(newPostgres, goDriver("river")),
 	RedisName:          newRedis,
-	"postgres":         func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
+	"postgres":         newPostgres,
 }
 
 // Supports returns an error if the named system would ignore or mishandle a part of the load.

@@ -27,7 +27,7 @@ type postgresPeer struct{ process *process.Process }
 var postgresSettings = []string{"fsync=on", "synchronous_commit=on", "shared_buffers=1GB", "max_wal_size=8GB", "checkpoint_timeout=30min",
 	"max_connections=200", "unix_socket_directories=", "listen_addresses=127.0.0.1"}
 
-func newPostgres(dir string) (load.System, error) {
+func newPostgres(_ *Factory, dir string, _ load.Shape) (load.System, error) {
 	programs, err := PostgresPrograms()
 	if err != nil {
 		return nil, err

@@ -32,6 +32,13 @@ func (p *Process) Usage() (Usage, error) {
 		sum.CPU += u.CPU
 		sum.Memory += u.Memory
 	}
+	if p.Tree {
+		ended, err := cpuOfEndedChildren(p.cmd.Process.Pid)
+		if err != nil {
+			return Usage{}, err
+		}
+		sum.CPU += ended
+	}
 	var err error
 	sum.Written, err = diskWrote(p.Dir)
 	return sum, err
@@ -102,6 +109,17 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(used.Nano()), err
 }
 
+// cpuOfEndedChildren keeps the sum of a tree from falling when a connection of PostgreSQL closes.
+func cpuOfEndedChildren(pid int) (time.Duration, error) {
+	fields, err := statOf(pid)
+	if err != nil {
+		return 0, err
+	}
+	user, userErr := strconv.Atoi(string(fields[13]))                                        // cutime
+	system, systemErr := strconv.Atoi(string(fields[14]))                                    // cstime
+	return time.Duration(user+system) * (time.Second / 100), errors.Join(userErr, systemErr) // USER_HZ is always 100
+}
+
 // statOf returns the fields of /proc/<pid>/stat, from the third on.
 func statOf(pid int) ([][]byte, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -111,7 +129,7 @@ func statOf(pid int) ([][]byte, error) {
 	// The command name in parentheses may contain anything, so start after the last
 	// parenthesis.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
+	if len(fields) < 15 {
 		return nil, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
 	}
 	return fields, nil

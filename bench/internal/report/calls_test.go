@@ -1,0 +1,44 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"queend/bench/internal/load"
+)
+
+func TestACallHasTheFirstTargetThatSelectsIt(t *testing.T) {
+	row := RowLine{Name: "calls", Rounds: 1}
+	measured := func(call string, callers int, rates ...float64) {
+		for i, rate := range rates {
+			metrics := load.Metrics{"msg_per_s": rate}
+			row.Results = append(row.Results, Result{
+				Entry: []string{"ours", "peer"}[i], Call: Call{call, callers},
+				Median: metrics, Rounds: []load.Metrics{metrics},
+			})
+		}
+	}
+	measured("push", 64, 30, 10)
+	measured("push", 1, 16, 10)
+	measured("cancel", 64, 18, 10)
+	measured("key-put", 64, 17, 10)
+	measured("find", 64, 5)
+	peer := []string{"peer"}
+	row.Judge([]Goal{
+		{Metric: "msg_per_s", Against: peer, Min: new(1.5), Claim: "alone", Callers: 1},
+		{Metric: "msg_per_s", Against: peer, Min: new(1.5), Claim: "keys", Calls: []string{"key-*"}},
+		{Metric: "msg_per_s", Against: peer, Min: new(2.0), Claim: "others"},
+	})
+	page := (&Data{Rows: []RowLine{row}}).Markdown("")
+	for _, want := range []string{
+		"| calls | alone; the worst is push/1 | >= 1.5 | 1.6 | met |",
+		"| calls | keys; the worst is key-put/64 | >= 1.5 | 1.7 | met |",
+		"| calls | others; the worst is cancel/64 | >= 2 | 1.8 | missed |",
+		"| push | 64 | ours | 30 | 0.0 | 0.0 | peer | 10 | 0.0 | 0.0 | 3 | >= 2 | met |",
+		"| find | 64 | ours | 5 | 0.0 | 0.0 | | | | | | | |",
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("no %q in\n%s", want, page)
+		}
+	}
+}
