@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Usage is the resources that a server has used so far.
@@ -23,12 +25,19 @@ type Usage struct {
 func (p *Process) Usage() (Usage, error) {
 	var sum Usage
 	for _, pid := range p.pids() {
-		u, err := usageOf(pid, p.Tree)
+		u, err := usageOf(pid)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ESRCH) {
 			return Usage{}, err
 		}
 		sum.CPU += u.CPU
 		sum.Memory += u.Memory
+	}
+	if p.Tree {
+		ended, err := cpuOfEndedChildren(p.cmd.Process.Pid)
+		if err != nil {
+			return Usage{}, err
+		}
+		sum.CPU += ended
 	}
 	var err error
 	sum.Written, err = diskWrote(p.Dir)
@@ -77,9 +86,9 @@ func diskWrote(dir string) (int64, error) {
 	return sectors * 512, err
 }
 
-// usageOf returns the usage of one process. single means that it has only one thread.
-func usageOf(pid int, single bool) (u Usage, err error) {
-	if u.CPU, err = cpuOf(pid, single); err != nil {
+// usageOf returns the usage of one process.
+func usageOf(pid int) (u Usage, err error) {
+	if u.CPU, err = cpuOf(pid); err != nil {
 		return u, err
 	}
 	pss, err := ProcNumber(fmt.Sprintf("/proc/%d/smaps_rollup", pid), "Pss:")
@@ -90,32 +99,25 @@ func usageOf(pid int, single bool) (u Usage, err error) {
 	return u, nil
 }
 
-// cpuOf returns the CPU time of one process. For a single thread it is available in
-// nanoseconds. Otherwise it comes in ticks, which would be too coarse for a tree of many
-// short-lived processes.
-func cpuOf(pid int, single bool) (time.Duration, error) {
-	if single {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/schedstat", pid))
-		if err != nil {
-			return 0, err
-		}
-		first, _, _ := bytes.Cut(text, []byte(" "))
-		ns, err := strconv.ParseInt(string(first), 10, 64)
-		return time.Duration(ns), err
+// cpuOf reads the CPU-time clock of a process. The ticks of /proc would be too coarse for a short round.
+func cpuOf(pid int) (time.Duration, error) {
+	var used unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|2), &used) // the ID that clock_getcpuclockid(3) returns
+	if errors.Is(err, unix.EINVAL) {
+		return 0, syscall.ESRCH
 	}
+	return time.Duration(used.Nano()), err
+}
+
+// cpuOfEndedChildren keeps the sum of a tree from falling when a connection of PostgreSQL closes.
+func cpuOfEndedChildren(pid int) (time.Duration, error) {
 	fields, err := statOf(pid)
 	if err != nil {
 		return 0, err
 	}
-	ticks := int64(0)
-	for _, field := range fields[11:13] { // utime and stime
-		n, err := strconv.ParseInt(string(field), 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * (time.Second / 100), nil // USER_HZ is 100 everywhere
+	user, userErr := strconv.Atoi(string(fields[13]))                                        // cutime
+	system, systemErr := strconv.Atoi(string(fields[14]))                                    // cstime
+	return time.Duration(user+system) * (time.Second / 100), errors.Join(userErr, systemErr) // USER_HZ is always 100
 }
 
 // statOf returns the fields of /proc/<pid>/stat, from the third on.
@@ -127,7 +129,7 @@ func statOf(pid int) ([][]byte, error) {
 	// The command name in parentheses may contain anything, so start after the last
 	// parenthesis.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
+	if len(fields) < 15 {
 		return nil, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
 	}
 	return fields, nil
