@@ -81,7 +81,7 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 	if response := reflect.TypeOf(r.Response); response != nil && response.Kind() == reflect.Pointer {
 		o.ok = reflect.Zero(response.Elem()).Interface()
 	}
-	if o.ok == nil {
+	if o.ok == nil && !r.Is(httpx.Upgrades) {
 		s.t.Errorf("%s writes its response by hand, so routeCases must give its type", r.Name())
 	}
 	if r.Family != "" {
@@ -106,7 +106,7 @@ type forbidden struct {
 }
 
 func (s *schemas) responses(o *operation) map[string]any {
-	status := max(o.status, 200)
+	status := cmp.Or(o.status, 200)
 	if o.failed == nil {
 		o.failed = refusal{}
 	}

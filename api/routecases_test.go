@@ -400,6 +400,9 @@ var routeCases = map[string]routeCase{
 	"GET /api/v1/whoami": {
 		level: "ANY", scope: allowsAll, doc: operation{id: "whoAmI"},
 	},
+	"GET /api/v1/mux": {
+		level: "ANY", scope: allowsAll, doc: operation{id: "multiplex", status: 101},
+	},
 	"GET /api/v1/audit": {
 		level: "RO", scope: hidesOther, doc: operation{id: "audit"},
 	},

@@ -381,7 +381,7 @@ func TestAMistakeCannotHideBehindManyOtherNames(t *testing.T) {
 
 func TestRoutesThatQueenLacksRefuseEveryUnknownName(t *testing.T) {
 	h := served(t)
-	own := regexp.MustCompile(`^/internal/|^/openapi|/(audit|backlog|jobs|leases|workers|whoami|digest)\b|` +
+	own := regexp.MustCompile(`^/internal/|^/openapi|/(audit|backlog|jobs|leases|workers|whoami|mux|digest)\b|` +
 		`/(flows?|diagnosis|pause|resume|skip|purge|erase|erasures|bucket|release|settings|spool)\b|` +
 		`/resources/timers|:queue/partitions$`)
 	for _, r := range routes() {

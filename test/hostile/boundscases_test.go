@@ -109,6 +109,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/system/maintenance/release", "", "", "", `"released":false`, 1),
 		refusedWith(409, fixed("POST /api/v1/system/bucket/new-timeline", "refused", "", "", "has no bucket", 1)),
 		refused(fixed("DELETE /api/v1/system/spool/failed", "refused", "?through=1-8", "", "is not the id of a record", 1)),
+		refused(fixed("GET /api/v1/mux", "refused", "", "", "Upgrade: queend-mux", 1)), // its calls are the other cases
 		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("GET /internal/debug", "", "", "", "", 0),
 		fixed("POST /internal/backup", "", "", "", "", 0),
