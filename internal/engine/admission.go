@@ -48,6 +48,12 @@ func (a *Admission) AdmitDraining(ctx context.Context, bytes int64) (release fun
 	if a.budget < 0 {
 		return func() {}, nil
 	}
+	if err := MayWait(ctx); err != nil { // a batch is too small to need a reservation
+		if a.Fits(bytes) {
+			return func() {}, nil
+		}
+		return nil, err
+	}
 	w := a.enter(bytes, membudget.From(ctx).Overdrawn())
 	release = func() { a.leave(w) }
 	select {

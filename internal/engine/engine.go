@@ -146,7 +146,11 @@ func (e *Engine) PlanFor(kind TaskKind, step func() (done bool), load func() err
 
 // Await returns when every record through lsn is durable, or ErrDeadline when ctx ends. A cluster
 // member also confirms that it still leads, because its state could otherwise be stale (CL14).
+// Within a commit batch it leaves the wait to that (see InBatch).
 func (e *Engine) Await(ctx context.Context, lsn queend.LSN) (err error) {
+	if MayWait(ctx) != nil {
+		return nil
+	}
 	if e.Replica != nil {
 		err = e.Replica.Log.Confirm(ctx, lsn)
 	} else {

@@ -40,6 +40,12 @@ type bucketKey struct {
 	kind   RateKind
 }
 
+// Limited reports whether Allow has a limit. No call may then be repeated after ErrMustWait, as it would count twice.
+func (r *Rates) Limited() bool {
+	c := &r.engine.Config
+	return c.KVReadRate.PerSecond+c.KVWriteRate.PerSecond+c.KVTxnWriteRate.PerSecond > 0
+}
+
 // Allow counts a call, and returns a *Rejection if the tenant is over its rate.
 func (r *Rates) Allow(tenant queend.ID, kind RateKind) error {
 	limit := [...]Rate{r.engine.Config.KVReadRate, r.engine.Config.KVWriteRate, r.engine.Config.KVTxnWriteRate}[kind]

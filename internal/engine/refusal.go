@@ -96,8 +96,7 @@ func Reject(code ErrorCode, reason, format string, args ...any) error {
 var ErrReadDeadline = Refuse(CodeTimeout, "deadline passed")
 
 // ErrMustWait means that an operation of a commit batch would have to wait for the disk or the
-// write budget. Nothing has changed, and the caller repeats it with the Broker method of the same
-// name.
+// write budget. Nothing has changed, and the caller repeats it outside the batch.
 var ErrMustWait = errors.New("broker: the operation must wait")
 
 // ErrDeadline is the refusal of an operation that was not yet durable at its deadline.

@@ -74,6 +74,9 @@ func (r *reader) plan(step func() error) error {
 }
 
 func (r *reader) load() error {
+	if err := engine.MayWait(r.ctx); err != nil {
+		return err
+	}
 	if r.ctx.Err() != nil {
 		return engine.ErrReadDeadline
 	}
@@ -255,7 +258,7 @@ func (p *valuePage) add(r *reader, v *status) error {
 	}
 	size += len(v.ID) + len(v.Current.ID) + min(len(v.Error), maxErrorBytes)
 	p.bytes += size
-	if err := membudget.From(r.ctx).Take(2 * int64(size)); err != nil {
+	if err := r.charge(2 * int64(size)); err != nil {
 		return err
 	}
 	if err := cmp.Or(r.checkKey(v.Result), r.checkKey(v.Progress), r.checkLogKeys(v)); err != nil {
@@ -263,6 +266,18 @@ func (p *valuePage) add(r *reader, v *status) error {
 	}
 	p.jobs = append(p.jobs, r.present(v))
 	return nil
+}
+
+// charge is membudget.Share.Take, but does not wait within a commit batch.
+func (r *reader) charge(bytes int64) error {
+	memory := membudget.From(r.ctx)
+	if memory.Try(bytes) {
+		return nil
+	}
+	if err := engine.MayWait(r.ctx); err != nil {
+		return err
+	}
+	return memory.Take(bytes)
 }
 
 // checkKey refuses to show a result or progress that no key decrypts (R101). Format 6 has no mark, so in a

@@ -34,6 +34,9 @@ func (r *reader) planJob(ref *Ref, step func() error) error {
 	if ref.Partition != "" || !engine.IsNotFound(err) {
 		return err
 	}
+	if err := engine.MayWait(r.ctx); err != nil { // the search takes long if there are many partitions
+		return err
+	}
 	homes, failed := r.otherHomes(ref.ID)
 	switch {
 	case failed != nil:

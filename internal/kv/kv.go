@@ -60,9 +60,7 @@ type Batch struct {
 // the write budget is used up, it returns ErrMustWait and changes nothing. The caller makes the batch
 // durable.
 func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcome, error) {
-	// A retry would count twice.
-	limited := svc.engine.Config.KVReadRate.PerSecond+svc.engine.Config.KVWriteRate.PerSecond > 0
-	if len(ops) != 1 || ops[0].Kind.readsMany() || limited {
+	if len(ops) != 1 || ops[0].Kind.readsMany() || svc.engine.Rates.Limited() {
 		return Outcome{}, engine.ErrMustWait
 	}
 	c, err := svc.NewCall(tenant, ops, false)

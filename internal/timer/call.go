@@ -106,7 +106,7 @@ func (c *Call) run(ctx context.Context) ([]Result, error) {
 			c.count()
 		}
 		return ready || refused != nil
-	}, c.Load)
+	}, engine.UnlessInBatch(ctx, c.Load))
 	if err = cmp.Or(err, refused); err != nil {
 		return nil, err
 	}

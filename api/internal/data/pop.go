@@ -113,21 +113,24 @@ type PopResponder func(r *httpx.Request, req *consume.PopRequest, res *consume.P
 
 // BeginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
 // FastPath.Resume responds later. A member of a cluster leaves that to a goroutine, which can take
-// the request to the next leader.
+// the request to the next leader. So does a multiplexed connection.
 func BeginPoll(r *httpx.Request, req consume.PopRequest, respond PopResponder) {
 	q := &poll{req: req, respond: respond}
 	q.req.Context = r.Metered(context.Background())
-	if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
+	onWake := r.LoopConn.Wake
+	if r.Call != nil {
+		onWake = func() {}
+	} else if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
 		c := r.LoopConn
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error
-	if q.Poll, err = r.Batch.Pop(&q.req, r.LoopConn.Wake); err != nil {
+	if q.Poll, err = r.Batch.Pop(&q.req, onWake); err != nil {
 		respond(r, &q.req, nil, err)
 		return
 	}
-	if r.Server.Member.Load() != nil {
-		q.Once() // only a goroutine can move a waiting pop to the next leader
+	if r.Server.Member.Load() != nil || r.Call != nil {
+		q.Once()
 	}
 	if res, done, err := r.Batch.Next(q.Poll); done {
 		if r.MustWait = err == engine.ErrMustWait; !r.MustWait {

@@ -29,7 +29,7 @@ type transactionBody struct {
 var errOperations = errors.New("operations must be an array")
 
 var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(transact),
-	httpx.Awaits|httpx.ManyItems, binaryTransaction,
+	httpx.Awaits|httpx.Batches|httpx.ManyItems, binaryTransaction,
 	httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release timer.schedule timer.cancel"})
 
 // transact follows docs/rules/rules.md, S4.

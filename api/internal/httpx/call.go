@@ -32,9 +32,6 @@ func (c *Call) HangUp() {
 	}
 }
 
-// Gone returns a channel that HangUp closes.
-func (c *Call) Gone() <-chan struct{} { return c.gone }
-
 func (c *Call) hungUp() bool {
 	select {
 	case <-c.gone:
@@ -44,16 +41,39 @@ func (c *Call) hungUp() bool {
 	}
 }
 
-// ServeCall is Serve for a call, whose body has been read.
+// Prepare makes r the request of the call, whose body has been read.
+func (c *Call) Prepare(r *Request, s *Server) {
+	*r = Request{Ctx: &c.Ctx, Server: s, Query: Query{Args: c.Ctx.QueryArgs()}, Memory: c.Memory, Call: c}
+}
+
+// ServeCall is Serve for a call.
 func (s *Server) ServeCall(c *Call) {
-	r := &Request{Ctx: &c.Ctx, Server: s, Query: Query{Args: c.Ctx.QueryArgs()}, Memory: c.Memory, Call: c}
+	r := new(Request)
+	c.Prepare(r, s)
 	body := s.Bodies.NewUpload(r.Ctx)
 	defer body.Release()
 	r.upload = &body
 	defer r.end(s.Now())
+	r.ServeCarried(r.FindRoute())
+}
+
+// ServeCarried checks a call and runs its handler. badPath is the result of FindRoute.
+func (r *Request) ServeCarried(badPath error) {
 	defer r.RecoverPanic()
-	if r.AcceptHead(len(r.Body()), r.FindRoute()) && r.mayBeCarried() {
+	if r.AcceptHead(len(r.Body()), badPath) && r.mayBeCarried() {
 		r.Route.Serve(r)
+	}
+}
+
+// FitsBatch reports whether the handler of a call may be tried within a commit batch.
+func (r *Request) FitsBatch() bool {
+	switch c, b := r.Route, r.Server.Broker.Load(); {
+	case c == nil || b == nil:
+		return false
+	case c.Is(FastPath):
+		return !c.Is(InMemory)
+	default:
+		return c.Is(Batches) && (c.Audit == Audit{} || r.DeclinesAudit()) && !b.Engine.Rates.Limited()
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"queend/internal/engine"
 )
 
 // sharedDeadline provides contexts with timeout d without a timer per request. Operations that
@@ -19,11 +21,13 @@ type sharedContext struct {
 	until time.Time
 }
 
+var inBatch = engine.InBatch(context.Background())
+
 // For returns the context for an operation of r. A request that has spent time on waiting for a
 // leader gets one of its own, with the time that it has left. An operation within a batch never waits.
 func (s *sharedDeadline) For(r *Request) context.Context {
 	if r.Batch != nil {
-		return context.Background()
+		return inBatch
 	}
 	left := r.TimeLeft(s.d)
 	if s.d-left <= s.d/64 {

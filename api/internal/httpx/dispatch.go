@@ -222,6 +222,9 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	}
 	if x.WaitLeft > 0 {
 		x.Stopping = d.Server.stopping
+		if d.Call != nil {
+			x.Gone = d.Call.gone
+		}
 	}
 	if d.Abandon != nil {
 		if d.ClientGone() {

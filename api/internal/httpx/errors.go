@@ -107,6 +107,9 @@ func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Is(Local) 
 // decides by the kind of error, never by its text: anything but a engine.Refusal is logged and
 // becomes a 500 whose message starts with operation (S4 to S6).
 func (r *Request) Classify(err error, operation string) (status int, code, text string) {
+	if r.MustWait = err == engine.ErrMustWait; r.MustWait { // the response is discarded
+		return fasthttp.StatusServiceUnavailable, string(engine.CodeRetry), ""
+	}
 	var refused *engine.Refusal
 	if !errors.As(err, &refused) && r.retired() {
 		refused = errLeadLost // a retired broker is being closed, so its files may be gone

@@ -98,7 +98,7 @@ func (r *Request) serve(handler func(*Request)) {
 		return
 	}
 	if err := r.checkUnread(); err != nil {
-		r.refuseInShape(err)
+		r.RefuseInShape(err)
 		return
 	}
 	if r.Broker != nil && (r.Batch == nil || r.Route.Audit != Audit{}) { // a Dialect makes entries without that mark
@@ -111,8 +111,8 @@ func (r *Request) serve(handler func(*Request)) {
 	}
 }
 
-// refuseInShape is Refuse for a request that has not reached its handler, in the route's own shape of errors.
-func (r *Request) refuseInShape(err error) {
+// RefuseInShape is Refuse for a request that has not reached its handler, in the route's own shape of errors.
+func (r *Request) RefuseInShape(err error) {
 	if r.Route.Traits != nil {
 		if refuse := r.Route.Traits(r).Refuse; refuse != nil {
 			refuse(r, err)

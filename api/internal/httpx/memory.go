@@ -33,7 +33,7 @@ func (r *Request) Metered(ctx context.Context) context.Context { return membudge
 // Reserve charges the request for memory before it changes anything. It returns false if it has written an error or
 // set MustWait.
 func (r *Request) Reserve(bytes int64) bool {
-	if r.LoopConn != nil {
+	if r.Batch != nil || r.LoopConn != nil {
 		r.MustWait = !r.Memory.Try(bytes)
 		return !r.MustWait
 	}
@@ -45,12 +45,12 @@ func (r *Request) Reserve(bytes int64) bool {
 }
 
 // reserveForRoute is Reserve for what any request of the route may need. Those that an operator needs in an overload
-// never wait, and the handlers of the fast path know better.
+// never wait, and the handlers within a commit batch know better.
 func (r *Request) reserveForRoute() bool {
 	switch {
 	case r.Route.Is(Bulky):
 		return r.Reserve(bulkyBytes)
-	case r.Route.ReadsOnly() && !r.Route.Is(FastPath|DuringBoot|Steers):
+	case r.Route.ReadsOnly() && r.Batch == nil && !r.Route.Is(FastPath|DuringBoot|Steers):
 		return r.Reserve(readingBytes)
 	}
 	return true

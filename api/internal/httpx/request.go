@@ -205,8 +205,11 @@ func (r *Request) Respond(status int, value any) {
 	})
 }
 
-// StatementContext returns a context that ends after StatementTimeout.
+// StatementContext returns a context that ends after StatementTimeout. An operation within a batch never waits.
 func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
+	if r.Batch != nil {
+		return engine.InBatch(r.scopedContext()), func() {}
+	}
 	return context.WithTimeout(r.scopedContext(), r.TimeLeft(r.Server.StatementTimeout))
 }
 

@@ -55,7 +55,7 @@ func (c *Route) Name() string { return c.Method + " " + c.Pattern }
 func (c *Route) Is(f Flag) bool { return c.Flags&f != 0 }
 
 // Flag is a property that a route has or lacks.
-type Flag uint16
+type Flag uint32
 
 const (
 	// FastPath lets an event loop serve the route.
@@ -94,6 +94,9 @@ const (
 	// NullBody does the same for null and [], which some HTTP clients and PHP write for "no body".
 	NullBody
 
+	// Batches marks a route whose calls of the broker accept engine.InBatch, so that a multiplexed connection can
+	// serve it within a commit batch, as it does those of the fast path.
+	Batches
 	// Upgrades marks a route whose success is a switch to another protocol.
 	Upgrades
 

@@ -20,7 +20,7 @@ type progressRequest struct {
 }
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/progress", httpx.ReadWrite, httpx.ByPath,
-	httpx.AnswerBody("progress", setProgress), httpx.Awaits|httpx.Strict, selectorParams)
+	httpx.AnswerBody("progress", setProgress), httpx.Awaits|httpx.Batches|httpx.Strict, selectorParams)
 
 // setProgress follows rule J4.
 func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (*wire.ProgressStored, error) {
@@ -66,7 +66,7 @@ func (lines *logLines) Decode(f httpx.Field) error {
 }
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/log", httpx.ReadWrite, httpx.ByPath,
-	httpx.AnswerBody("log", addLog), httpx.Awaits|httpx.Strict, selectorParams)
+	httpx.AnswerBody("log", addLog), httpx.Awaits|httpx.Batches|httpx.Strict, selectorParams)
 
 // addLog follows rule J10.
 func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*wire.LogStored, error) {
@@ -88,7 +88,7 @@ type cancelledJob struct {
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/cancel", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("cancel", cancelJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
-	httpx.Audit{Action: "job.cancel", Details: "state"})
+	httpx.Batches, httpx.Audit{Action: "job.cancel", Details: "state"})
 
 // cancelJob follows rule J6.
 func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cancelledJob, error) {

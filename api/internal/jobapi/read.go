@@ -11,6 +11,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/api/wire"
+	"queend/internal/engine"
 	"queend/internal/job"
 	"queend/internal/state"
 )
@@ -40,20 +41,27 @@ func lookUpTraits(r *httpx.Request) httpx.Traits {
 	return httpx.Traits{Timeout: r.Server.StatementTimeout + wait, Wait: wait}
 }
 
-// lookUp makes its own context, because its wait does not count against StatementTimeout.
-func lookUp(r *httpx.Request, q job.Query) ([]job.Job, error) {
+// lookUp makes its own context for a wait, which does not count against StatementTimeout.
+func lookUp(ctx context.Context, r *httpx.Request, q job.Query) ([]job.Job, error) {
 	q.WaitMS, q.Payloads = waitOf(&r.Query), r.Query.Flag("payload", false)
 	q.History = r.Query.Flag("history", false)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	r.RequestedWait = q.WaitMS * state.Millisecond
-	timeout := r.Server.StatementTimeout + time.Duration(q.WaitMS)*time.Millisecond
-	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
-	defer cancel()
-	q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
-	if r.Call != nil {
-		q.Gone = r.Call.Gone()
+	if q.WaitMS > 0 {
+		if err := engine.MayWait(ctx); err != nil {
+			return nil, err
+		}
+		r.RequestedWait = q.WaitMS * state.Millisecond
+		timeout := r.Server.StatementTimeout + time.Duration(q.WaitMS)*time.Millisecond
+		var cancel, stop func()
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), r.TimeLeft(timeout))
+		defer cancel()
+		q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
+		if r.Call != nil || r.Forwarded { // a plain client may have closed only its sending side
+			q.Gone, stop = r.WatchHangup()
+			defer stop()
+		}
 	}
 	found, err := r.Broker.Jobs.Get(ctx, q)
 	warnOfGroup(r, found)
@@ -68,14 +76,14 @@ func warnOfGroup(r *httpx.Request, jobs []job.Job) {
 }
 
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
-	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
+	httpx.Awaits|httpx.Batches, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
 
-func getJob(_ context.Context, r *httpx.Request) (*wire.Job, error) {
+func getJob(ctx context.Context, r *httpx.Request) (*wire.Job, error) {
 	scope, ref, err := jobSelector{}.target(r)
 	if err != nil {
 		return nil, err
 	}
-	found, err := lookUp(r, job.Query{Scope: scope, Jobs: []job.Ref{ref}, MustExist: true})
+	found, err := lookUp(ctx, r, job.Query{Scope: scope, Jobs: []job.Ref{ref}, MustExist: true})
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +134,7 @@ func (ids *jobIDs) Decode(f httpx.Field) error {
 var _ = Routes.Add("POST /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.AnswerBody("jobs", getJobs),
 	httpx.Awaits|httpx.Strict, lookUpParams, httpx.TraitsFunc(lookUpTraits))
 
-func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*wire.JobList, error) {
+func getJobs(ctx context.Context, r *httpx.Request, body *jobsRequest) (*wire.JobList, error) {
 	scope, common, err := body.target(r)
 	if err != nil {
 		return nil, err
@@ -134,7 +142,7 @@ func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*wire.JobL
 	for i := range body.IDs {
 		body.IDs[i].Partition = cmp.Or(body.IDs[i].Partition, common.Partition)
 	}
-	found, err := lookUp(r, job.Query{Scope: scope, Jobs: body.IDs})
+	found, err := lookUp(ctx, r, job.Query{Scope: scope, Jobs: body.IDs})
 	return &wire.JobList{Jobs: jobsOf(scope.Queue, found)}, err
 }
 

@@ -10,8 +10,8 @@ import (
 	"queend/internal/kv"
 )
 
-var _ = Routes.Add("POST /api/v1/locks", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveLocks), httpx.Awaits,
-	httpx.FamilyKV, httpx.Audit{Actions: "lock.acquire lock.renew lock.release"})
+var _ = Routes.Add("POST /api/v1/locks", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveLocks),
+	httpx.Awaits|httpx.Batches, httpx.FamilyKV, httpx.Audit{Actions: "lock.acquire lock.renew lock.release"})
 
 func serveLocks(r *httpx.Request) {
 	ops, err := decodeLocks(r.JSONBody(), r.Top())

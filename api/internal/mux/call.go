@@ -2,8 +2,10 @@ package mux
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"runtime"
+	"runtime/debug"
 	"slices"
 
 	"github.com/valyala/fasthttp"
@@ -45,29 +47,39 @@ func (call *call) read(h *head, in io.Reader) error {
 	return err
 }
 
-// serve runs the handler and sends the response.
+// serve runs the handler on the call's goroutine, and sends the response.
 func (call *call) serve() {
 	c, response := call.conn, &call.Ctx.Response
 	c.server.ServeCall(&call.Call)
 	rest, err := call.sendParts(response)
-	others := c.forget(call.id)
 	if err != nil { // as on a plain connection, only its end can tell that a response has broken off
 		transport.Abort(c.socket.NetConn())
 	}
-	last := func(dst []byte) []byte { return appendLast(dst, call.id, &response.Header, rest) }
-	mustFlush := c.out.add(last, call.Undo)
-	response.ReleaseBody(maxBodyBytes)
-	response.Reset() // this also ends a streamed response
-	call.Memory.Release()
-	call.Undo = nil
+	var undo []func()
+	if call.Undo != nil {
+		undo = append(undo, call.Undo)
+	}
+	var others bool
+	mustFlush := c.out.add(func(dst []byte) []byte {
+		others = c.forget(call.id) // before the client can learn of it
+		return appendLast(dst, call.id, &response.Header, rest)
+	}, undo...)
+	call.reset()
 	if mustFlush {
 		if others {
 			runtime.Gosched() // those that the same commit has released can then share the write
 		}
 		c.out.flush()
 	}
-	c.server.Calls.Free()
 	c.calls.put(call)
+}
+
+// reset drops the response.
+func (call *call) reset() {
+	call.Ctx.Response.ReleaseBody(maxBodyBytes)
+	call.Ctx.Response.Reset() // this also ends a streamed response
+	call.Memory.Release()
+	call.Undo = nil
 }
 
 // sendParts sends all of the body but its last part, which it returns.
@@ -78,6 +90,12 @@ func (call *call) sendParts(response *fasthttp.Response) (rest []byte, err error
 		}
 		return rest, err
 	}
+	defer func() {
+		if reason := recover(); reason != nil { // the rest of a streamed response's handler runs here
+			err = fmt.Errorf("%v", reason)
+			call.conn.server.Log.Error("a handler panicked", "reason", reason, "stack", string(debug.Stack()))
+		}
+	}()
 	buffer := make([]byte, partBytes)
 	for err == nil {
 		var n int
@@ -92,7 +110,7 @@ func (call *call) sendParts(response *fasthttp.Response) (rest []byte, err error
 
 func (call *call) sendPart(part []byte) error {
 	out := &call.conn.out
-	if out.add(func(dst []byte) []byte { return appendPart(dst, call.id, part) }, nil) {
+	if out.add(func(dst []byte) []byte { return appendPart(dst, call.id, part) }) {
 		out.flush()
 	}
 	return out.failure()

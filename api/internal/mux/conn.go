@@ -15,8 +15,13 @@ import (
 	"queend/internal/engine"
 )
 
-// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
-const grace = 500 * time.Millisecond
+const (
+	// maxCalls bounds the open calls of a connection, including those whose responses wait for a slow reader.
+	maxCalls = 1024
+
+	// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
+	grace = 500 * time.Millisecond
+)
 
 // conn is a multiplexed connection.
 type conn struct {
@@ -25,10 +30,11 @@ type conn struct {
 	header *fasthttp.RequestHeader // of every call
 	out    writer
 	calls  pool
+	batch  batch          // only the reader uses it
 	served sync.WaitGroup // counts the goroutines that may write
 
 	mu       sync.Mutex
-	open     map[int]*call // by id, until the last frame of the response is due
+	open     map[int]*call // by id, those on goroutines until the last frame of the response is buffered
 	stopping bool
 	renewed  time.Time // the read deadline
 }
@@ -36,6 +42,7 @@ type conn struct {
 func newConn(s *httpx.Server, socket *transport.Conn, header *fasthttp.RequestHeader) *conn {
 	c := &conn{server: s, socket: socket, header: header, open: map[int]*call{}}
 	c.out.init(socket)
+	c.batch.server, c.batch.out, c.batch.memory = s, &c.out, s.Reads.NewShare()
 	return c
 }
 
@@ -57,20 +64,22 @@ func (c *conn) serve() {
 	for err == nil {
 		err = c.readFrame(in)
 	}
+	c.batch.end()
 	close(ended)
 	if bad, ok := errors.AsType[mistake](err); ok {
 		transport.LingerOn(c.socket)
 		c.refuse(0, httpx.Invalid(bad.Error()))
 	}
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
+	if isGraceOver := errors.Is(err, os.ErrDeadlineExceeded) && c.server.Closing.Load(); !isGraceOver {
 		c.hangUp()
 	}
 	c.calls.close()
 	c.served.Wait()
 }
 
-// Read reads from the socket, and fails once that has been idle for too long.
+// Read ends the batch and reads from the socket. It fails once that has been idle for too long.
 func (c *conn) Read(b []byte) (int, error) {
+	c.batch.end()
 	if err := c.renewDeadline(); err != nil {
 		return 0, err
 	}
@@ -120,44 +129,46 @@ func (c *conn) readFrame(in *bufio.Reader) error {
 	return c.begin(&h, in)
 }
 
-// begin reads the body of a call, and starts or refuses it.
+// begin reads the body of a call, and serves, starts or refuses it.
 func (c *conn) begin(h *head, in *bufio.Reader) error {
+	if c.isOpen(h.id) {
+		return mistake{fmt.Errorf("call %d is still open", h.id)}
+	}
 	call := c.calls.get(c)
-	if call != nil && !c.server.Calls.Take() {
-		c.calls.put(call)
-		call = nil
-	}
-	if call == nil {
-		c.refuse(h.id, errBusy) // this waits for a slow reader, so that nothing more is read meanwhile
-		_, err := in.Discard(h.length)
-		return err
-	}
 	err := call.read(h, in)
-	if err == nil {
-		err = c.register(call)
+	switch {
+	case err != nil, c.batch.try(call):
+	case c.admit(call):
+		call.start <- struct{}{}
+		return nil
+	default:
+		c.batch.end()
+		c.refuse(h.id, errBusy) // this waits for a slow reader, so that nothing more is read meanwhile
 	}
-	if err != nil {
-		c.server.Calls.Free()
-		c.calls.put(call)
-		return err
-	}
-	call.start <- struct{}{}
-	return nil
+	c.calls.put(call)
+	return err
 }
 
-// register lets a call be cancelled.
-func (c *conn) register(call *call) error {
+func (c *conn) isOpen(id int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.open[call.id] != nil {
-		return mistake{fmt.Errorf("call %d is still open", call.id)}
-	}
-	c.open[call.id] = call
-	return nil
+	return c.open[id] != nil
 }
 
-// forget frees the id of a call, and reports whether others are open.
+// admit opens a call for its goroutine, unless too many are open.
+func (c *conn) admit(call *call) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.open) == maxCalls || !c.server.Calls.Take() {
+		return false
+	}
+	c.open[call.id] = call
+	return true
+}
+
+// forget ends a call that admit has opened, and reports whether others are open.
 func (c *conn) forget(id int) (others bool) {
+	c.server.Calls.Free()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.open, id)
@@ -190,7 +201,7 @@ func (c *conn) refuse(id int, err error) {
 		r.Finish()
 	}
 	response := &r.Ctx.Response
-	if c.out.add(func(dst []byte) []byte { return appendLast(dst, id, &response.Header, response.Body()) }, nil) {
+	if c.out.add(func(dst []byte) []byte { return appendLast(dst, id, &response.Header, response.Body()) }) {
 		c.out.flush()
 	}
 }

@@ -2,8 +2,9 @@
 // (docs/reference/multiplexing.md). Calls that are sent together share a system call at both ends, and so do their
 // responses. That is most of the cost of a small request.
 //
-// One goroutine reads the frames of a connection. Each call then runs on a goroutine of its own, through the same
-// checks and the same handler as a plain request. Calls share commits as all concurrent requests do.
+// Each call goes through the same checks and the same handler as a plain request. The goroutine that reads a connection
+// serves the common ones itself, in one commit batch for all that it has read. A call that has to wait, and any other,
+// gets a goroutine of its own.
 package mux
 
 import (

@@ -5,32 +5,22 @@ import (
 	"time"
 )
 
-const (
-	// maxCalls bounds the calls of a connection, including those whose responses wait for a slow reader.
-	maxCalls = 1024
-
-	// keepIdle is the longest that a finished call is kept for reuse.
-	keepIdle = time.Second
-)
+// keepIdle is the longest that a finished call is kept for reuse.
+const keepIdle = time.Second
 
 // pool keeps the finished calls of a connection with their goroutines. A new goroutine would spend a third of a
 // call's time on growing its stack.
 type pool struct {
 	mu       sync.Mutex
 	idle     []*call
-	busy     int
 	trimming bool // trim is scheduled
 	closed   bool
 }
 
-// get returns a call of c, or nil if maxCalls are in use.
+// get returns a call of c.
 func (p *pool) get(c *conn) (call *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.busy == maxCalls {
-		return nil
-	}
-	p.busy++
 	last := len(p.idle) - 1
 	if last < 0 {
 		return newCall(c)
@@ -43,7 +33,6 @@ func (p *pool) get(c *conn) (call *call) {
 func (p *pool) put(call *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.busy--
 	if p.closed {
 		close(call.start)
 		return

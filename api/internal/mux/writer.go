@@ -32,9 +32,9 @@ var outputs = sync.Pool{New: func() any { return new(output) }}
 
 func (w *writer) init(socket *transport.Conn) { w.socket, w.room.L = socket, &w.mu }
 
-// add appends a frame. undo may be nil, and runs if the frame cannot be written. If add returns true, the caller must
+// add appends a frame. undo runs if the frame cannot be written. If add returns true, the caller must
 // call flush.
-func (w *writer) add(appendFrame func(dst []byte) []byte, undo func()) (mustFlush bool) {
+func (w *writer) add(appendFrame func(dst []byte) []byte, undo ...func()) (mustFlush bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.next != nil && len(w.next.bytes) >= bufferBytes {
@@ -44,9 +44,7 @@ func (w *writer) add(appendFrame func(dst []byte) []byte, undo func()) (mustFlus
 		w.next = outputs.Get().(*output) // the pool holds nothing else
 	}
 	w.next.bytes = appendFrame(w.next.bytes)
-	if undo != nil {
-		w.next.undo = append(w.next.undo, undo)
-	}
+	w.next.undo = append(w.next.undo, undo...)
 	mustFlush, w.flushing = !w.flushing, true
 	return mustFlush
 }

@@ -11,7 +11,7 @@ import (
 var Routes httpx.Table
 
 var _ = Routes.Add("POST /api/v1/timers", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(serveBatch), httpx.FamilyTimers,
-	httpx.Audit{Actions: "timer.schedule timer.cancel"})
+	httpx.Batches, httpx.Audit{Actions: "timer.schedule timer.cancel"})
 
 func serveBatch(r *httpx.Request) {
 	ops, err := decodeBody(r.JSONBody(), r.Top(), r.Broker.Engine.Config.TimersMaxOps)

@@ -57,7 +57,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	defer x.release()
 	x.waitUntil(ctx)
 	x.encryptResults(results)
-	if err := x.run(); err != nil {
+	if err := x.run(ctx); err != nil {
 		return TxnOutcome{}, err
 	}
 	return x.out, svc.engine.Await(ctx, x.lsn)
@@ -102,12 +102,12 @@ func (x *transaction) pushedItems(yield func(*produce.PushItem) bool) {
 	}
 }
 
-func (x *transaction) run() error {
+func (x *transaction) run(ctx context.Context) error {
 	var refused error
 	err := x.svc.engine.Plan(func() (done bool) {
 		done, refused = x.plan()
 		return done || refused != nil
-	}, x.load)
+	}, engine.UnlessInBatch(ctx, x.load))
 	return cmp.Or(err, refused)
 }
 
