@@ -38,12 +38,15 @@ func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServ
 }
 
 func (h *testServer) withBroker(now func() int64) *testServer {
+	h.t.Helper()
+	return h.withEngine(engine.Config{Dir: h.t.TempDir(), Now: now, Sync: log.SyncNever})
+}
+
+func (h *testServer) withEngine(c engine.Config) *testServer {
 	t := h.t
 	t.Helper()
-	b, err := broker.Open(engine.Config{
-		Dir: t.TempDir(), Now: now, Sync: log.SyncNever, DiskHighPct: 100,
-		OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
-	})
+	c.DiskHighPct, c.OnFail = 100, func(err error) { t.Errorf("the broker failed: %v", err) }
+	b, err := broker.Open(c)
 	if err != nil {
 		t.Fatal(err)
 	}

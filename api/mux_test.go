@@ -193,10 +193,11 @@ func TestAnUpgradeNeedsItsHeadersAndHTTP11(t *testing.T) {
 
 // needsPlainRequest lists the routes that no call may reach, apart from those that are public or for administrators.
 // It repeats on purpose what the broker derives from their declarations.
-var needsPlainRequest = regexp.MustCompile(`^GET /api/v1/(mux|raft/.*|status/buffers|analytics/system-metrics)$`)
+var needsPlainRequest = regexp.MustCompile(
+	`^/api/v1/(mux|raft/.*|status/buffers|analytics/system-metrics)$|^/(status|metrics/prometheus|internal/.*)$`)
 
-// generated matches the ids and tokens that differ between two brokers with the same history.
-var generated = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+// generated matches the ids that differ between two brokers with the same history.
+var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w{16}:`)
 
 // resultOf returns the parts of a response that a call shares with a plain request.
 func resultOf(r response) string {
@@ -208,36 +209,67 @@ func resultOf(r response) string {
 	return generated.ReplaceAllString(text, "ID")
 }
 
-// Two brokers get the same requests, one of them as calls. Each token in turn is allowed more.
-func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
-	t.Parallel()
-	plain, muxed := newTeams(t), newTeams(t)
-	plainTeam, muxedTeam := plain.addTeam("mine"), muxed.addTeam("mine")
-	table := routes()
+// twins are two brokers with the same state, of which one gets calls and the other plain requests.
+type twins struct {
+	plain, muxed         *teams
+	plainTeam, muxedTeam *strings.Replacer
+}
+
+// compare sends the case of every route to both.
+func (w twins) compare(t *testing.T, claims jwt.MapClaims, audit string) {
+	token := "Bearer " + signedToken(t, claims)
+	c := w.muxed.mux("Authorization: "+token, "X-Queen-Audit: "+audit)
+	defer c.hangUp()
+	table := routes() // deletions come last, so that the other routes still find something
 	slices.SortStableFunc(table, func(x, y httpx.Route) int { return strings.Compare(y.Method, x.Method) })
-	for _, claims := range []jwt.MapClaims{
-		{"role": "none"}, {"role": "admin", "queues": []string{"theirs.*"}},
-		{"role": "read-only"}, {"role": "write-only"}, {"role": "admin", "sub": "ann"},
-	} {
-		token := "Bearer " + signedToken(t, claims)
-		c := muxed.mux("Authorization: " + token)
-		for _, r := range table {
-			rc := routeCases[r.Name()]
-			got := c.do(r.Method, muxedTeam.Replace(r.Pattern+"?"+rc.query), muxedTeam.Replace(rc.body))
-			assert.Check(t, (got.header.Get("X-Request-Id") != "") == (got.status >= 400), "%s: %v", r.Name(), got)
-			allowed := slices.Contains(strings.Fields(mayReach[claims["role"].(string)]), rc.level)
-			refused := rc.level == "PUB" || rc.level == "ADM" || needsPlainRequest.MatchString(r.Name())
-			if allowed && refused {
-				assert.Check(t, isNotMultiplexed(got), "%s with %v: %d %.200s", r.Name(), claims, got.status, got.body)
-			} else if want := plain.send(token, r, plainTeam); resultOf(got) != resultOf(want) {
-				t.Errorf("%s with %v:\n%.2000s\nwant\n%.2000s", r.Name(), claims, resultOf(got), resultOf(want))
-			}
+	for _, r := range table {
+		rc := routeCases[r.Name()]
+		target := r.Pattern + "?" + rc.query
+		got := c.do(r.Method, w.muxedTeam.Replace(target), w.muxedTeam.Replace(rc.body))
+		assert.Check(t, (got.header.Get("X-Request-Id") != "") == (got.status >= 400), "%s: %v", r.Name(), got.header)
+		allowed := slices.Contains(strings.Fields(mayReach[claims["role"].(string)]), rc.level)
+		refused := rc.level == "PUB" || rc.level == "ADM" || needsPlainRequest.MatchString(r.Pattern)
+		if allowed && refused {
+			assert.Check(t, isNotMultiplexed(got), "%s with %v: %d %.60q", r.Name(), claims, got.status, got.body)
+			continue
+		}
+		want := w.plain.do(r.Method, w.plainTeam.Replace(target), w.plainTeam.Replace(rc.body),
+			"Authorization", token, "X-Queen-Audit", audit)
+		if resultOf(got) != resultOf(want) {
+			t.Errorf("%s with %v:\n%.2000s\nwant\n%.2000s", r.Name(), claims, resultOf(got), resultOf(want))
 		}
 	}
 }
 
+func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
+	t.Parallel()
+	f := func(name string, test func(*testing.T, twins)) {
+		t.Run(name, func(t *testing.T) {
+			plain, muxed := newTeams(t), newTeams(t)
+			test(t, twins{plain, muxed, plain.addTeam("mine"), muxed.addTeam("mine")})
+		})
+	}
+	admin := jwt.MapClaims{"role": "admin", "sub": "ann"}
+	f("roles and scopes", func(t *testing.T, w twins) {
+		w.compare(t, jwt.MapClaims{"role": "admin", "queues": []string{"theirs.*"}}, "false")
+		for _, role := range []string{"none", "read-only", "write-only"} {
+			w.compare(t, jwt.MapClaims{"role": role}, "")
+		}
+		w.compare(t, admin, "")
+	})
+	f("audited", func(t *testing.T, w twins) { w.compare(t, admin, "true") })
+	f("not audited", func(t *testing.T, w twins) { w.compare(t, admin, "false") })
+	f("on disk", func(t *testing.T, w twins) {
+		for _, h := range []*teams{w.plain, w.muxed} {
+			flushed := h.do("POST", "/internal/backup", "", "Authorization", h.bearer())
+			assert.Equal(t, flushed.status, 200)
+		}
+		w.compare(t, admin, "false")
+	})
+}
+
 func isNotMultiplexed(got response) bool {
-	return got.status == 403 && strings.Contains(got.body, `"code":"not_multiplexed"`)
+	return got.status == 403 && got.header.Get("X-Queen-Code") == "not_multiplexed"
 }
 
 func TestTheMistakesOfACallGetTheErrorsOfAPlainRequest(t *testing.T) {
@@ -258,8 +290,9 @@ func TestTheMistakesOfACallGetTheErrorsOfAPlainRequest(t *testing.T) {
 	f(400, "GET", "/api/v1/pop/queue/q?batch=x", "")
 	f(400, "POST", "/api/v1/push", "{")
 	f(413, "POST", "/api/v1/push", strings.Repeat(" ", 1001))
-	f(204, "GET", "/api/v1/pop/queue/q?bacth=1", "") // with a warning
-	f(204, "GET", "/api/v1/pop/queue/q", "")         // and without
+	f(400, "GET", "/api/v1/pop/queue/q?bacth=1", "")
+	f(204, "GET", "/api/v1/pop/queue/q?colour=1", "") // with a warning
+	f(204, "GET", "/api/v1/pop/queue/q", "")          // and without
 }
 
 func TestNoSpellingOfAPathCarriesARefusedRoute(t *testing.T) {
@@ -344,6 +377,7 @@ func TestLongResponsesOfCallsArriveWhole(t *testing.T) {
 		c.expect(2, 200, `"`+strings.Repeat("x", payload)+`"`)
 		assert.Assert(t, c.expect(1, 200).body == want)
 		assert.Assert(t, c.expect(3, 200).body == want)
+		assert.Assert(t, c.Largest <= 256<<10, "a frame has %d bytes", c.Largest)
 		front.awaitNoReads()
 	})
 }

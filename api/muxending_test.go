@@ -182,7 +182,7 @@ func TestAConnectionHasAtMost1024OpenCalls(t *testing.T) {
 	h := served(t)
 	c := h.mux()
 	c.openPolls(1024)
-	c.send(pushCall(1025, "refused"))
+	c.send(harness.CallFrame(1025, "GET", longPoll, "a body that must be skipped"))
 	got := c.expect(1025, 429, `"overloaded"`)
 	assert.Assert(t, got.header.Get("X-Request-Id") != "")
 	h.mux().ask(204, "GET", "/api/v1/pop/queue/q", "")
@@ -352,15 +352,15 @@ func TestAConnectionAndItsLongPollOutliveAChangeOfLeader(t *testing.T) {
 	assert.Equal(t, follower.stored(), uint64(2))
 }
 
-func TestACallIsAnsweredOnlyOnceItIsCommitted(t *testing.T) {
+func TestACallThatALostLeaderHasNotCommittedHasAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	old, follower := leaderAndFollower(t)
-	old.log.cut.Store(true)
-	onOld, onFollower := old.mux(), follower.mux()
-	onOld.send(pushCall(1, "a"))
-	onFollower.send(pushCall(1, "b"))
-	eventually(t, "both wait for the log", func() bool { return old.log.blocked.Load() >= 2 })
-	old.depose()
-	onOld.expect(1, 503, "outcome_unknown")
-	onFollower.expect(1, 503, "outcome_unknown")
+	for i := range 2 {
+		old, follower := leaderAndFollower(t)
+		c := []*fakeMember{old, follower}[i].mux()
+		old.log.cut.Store(true)
+		c.send(pushCall(1, "a"))
+		old.awaitBlocked()
+		old.depose()
+		c.expect(1, 503, "outcome_unknown")
+	}
 }

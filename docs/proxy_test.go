@@ -168,6 +168,7 @@ func TestNginxInFrontOfTwoClusters(t *testing.T) {
 	})
 	t.Run("a long poll ends when its client leaves", func(t *testing.T) { checkAbandonedPoll(t, api) })
 	t.Run("each tenant reaches its cluster", func(t *testing.T) { checkTenants(t, n, a.Members[0].URL, b.URL) })
+	t.Run("calls are multiplexed", func(t *testing.T) { checkMultiplexing(t, n, b.URL) })
 	t.Run("pushes avoid a dead member", func(t *testing.T) {
 		follower, err := a.Follower()
 		if err != nil {
@@ -180,13 +181,15 @@ func TestNginxInFrontOfTwoClusters(t *testing.T) {
 	})
 }
 
+func awaitPolls(t *testing.T, api, queue, count string) {
+	t.Helper()
+	await(t, count+" long polls", func() bool {
+		got, err := send(t.Context(), api+"/workers?queue="+queue, "")
+		return err == nil && strings.Contains(got, `"waiting":`+count)
+	})
+}
+
 func checkAbandonedPoll(t *testing.T, api string) {
-	awaitPolls := func(count string) {
-		await(t, count+" long polls", func() bool {
-			got, err := send(t.Context(), api+"/workers?queue=polled", "")
-			return err == nil && strings.Contains(got, `"waiting":`+count)
-		})
-	}
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()
 	ended := make(chan error, 1)
@@ -194,12 +197,12 @@ func checkAbandonedPoll(t *testing.T, api string) {
 		_, err := send(ctx, api+"/pop/queue/polled?wait=true&timeout=60000&autoAck=true", "")
 		ended <- err
 	}()
-	awaitPolls("1")
+	awaitPolls(t, api, "polled", "1")
 	leave()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Fatalf("the poll ended before its client left: %v", err)
 	}
-	awaitPolls("0")
+	awaitPolls(t, api, "polled", "0")
 	expect(t, 201, "queued", api+"/push", pushTo("polled", "kept"))
 	expect(t, 200, "kept", api+"/pop/queue/polled", "")
 }

@@ -18,14 +18,14 @@ const (
 	// MuxUpgrade is the header lines that open a multiplexed connection.
 	MuxUpgrade = "Connection: Upgrade\r\nUpgrade: queend-mux"
 
-	muxTimeout   = 20 * time.Second // of each read and write
-	muxPartBytes = 256 << 10
+	muxTimeout = 10 * time.Second // of each read and write
 )
 
 // Mux is a client of a multiplexed connection (docs/reference/multiplexing.md). It reads only while a test awaits a
-// response, and fails on any frame that the specification does not allow. One goroutine may write while another reads.
+// response, and fails on a malformed frame. One goroutine may write while another reads.
 type Mux struct {
-	Conn net.Conn
+	Conn    net.Conn
+	Largest int // the longest body of a frame that has been read
 
 	in       *bufio.Reader
 	parts    map[int][]byte   // of the responses that have begun
@@ -126,13 +126,14 @@ func (m *Mux) readFrame() (id int, resp Response, err error) {
 		n, _ := strconv.Atoi(fields[i]) //nolint:errcheck // it is digits, or an absent status
 		return n
 	}
-	if fields == nil || number(2) > muxPartBytes {
+	if fields == nil {
 		return 0, resp, fmt.Errorf("the broker has sent the line %.200q", line)
 	}
 	id, body := number(1), make([]byte, number(2))
 	if _, err := io.ReadFull(m.in, body); err != nil {
 		return 0, resp, fmt.Errorf("the body of %q: %w", line, err)
 	}
+	m.Largest = max(m.Largest, len(body))
 	m.parts[id] = append(m.parts[id], body...)
 	if number(3) == 0 {
 		return id, resp, nil

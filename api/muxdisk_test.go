@@ -1,0 +1,112 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/log"
+	"queend/test/syncdisk"
+)
+
+// servedFrom starts a server whose broker syncs every write to a directory.
+func servedFrom(t *testing.T, dir string, change ...func(*Config)) *testServer {
+	t.Helper()
+	return serveWithout(t, change...).withEngine(engine.Config{
+		Dir: dir, Now: func() int64 { return time.Now().UnixMicro() },
+		Sync: log.SyncAlways, LogWriter: log.WriterTidwall,
+	})
+}
+
+func TestAPowerCutLosesNoCallThatWasAnswered(t *testing.T) {
+	syncdisk.Run(t, func() {
+		disk := syncdisk.New(t, func(string) error {
+			time.Sleep(10 * time.Millisecond) // lets a response that does not wait overtake the sync
+			return nil
+		})
+		c := servedFrom(t, disk.Dir).mux("X-Queen-Audit: false")
+		// f makes a change, cuts the power, and looks for a text in a listing.
+		f := func(method, target, body, listing, text string) response {
+			t.Helper()
+			got := c.do(method, "/api/v1"+target, body)
+			image := disk.Cut()[0]
+			assert.Assert(t, got.status < 300, "%s: %d %s", target, got.status, got.body)
+			servedFrom(t, image.Restore(t)).mux().ask(200, "GET", "/api/v1"+listing, "", text)
+			return got
+		}
+		const job = "/jobs/q/j"
+		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1}]}`, job, `"waiting"`)
+		popped := f("GET", "/pop/queue/q", "", job, `"active"`)
+		var lease struct{ LeaseID, PartitionID string }
+		assert.NilError(t, json.Unmarshal([]byte(popped.body), &lease))
+		held := `"leaseId":"` + lease.LeaseID + `"`
+		f("POST", job+"/progress", `{`+held+`,"progress":"half"}`, job, "half")
+		f("POST", job+"/log", `{`+held+`,"lines":["noted"]}`, job+"?history=true", "noted")
+		f("POST", "/ack", `{`+held+`,"transactionId":"j","partitionId":"`+lease.PartitionID+`"}`, job, `"completed"`)
+		f("POST", "/transaction",
+			`{"operations":[{"type":"push","items":[{"queue":"q","transactionId":"next","payload":1}]}]}`,
+			"/jobs/q/next", `"waiting"`)
+		f("POST", "/jobs/q/next/cancel", "", "/jobs/q/next", `"cancelled"`)
+		f("PUT", "/kv/n/k", `{"value":"stored","forever":true}`, "/kv/n/k", "stored")
+		f("POST", "/locks", `[{"op":"acquire","name":"l","owner":"ann","ttlSeconds":600}]`,
+			"/kv/queen-locks/l%230", "ann")
+		f("POST", "/timers", `[{"op":"schedule","queue":"q","timerKey":"later","txn":"t","delayMs":1e6,"payload":""}]`,
+			"/timers/q", "later")
+		f("POST", "/configure", `{"queue":"declared"}`, "/resources/queues", "declared")
+	})
+}
+
+// withHangingSyncs runs a test on a server that has one message in the queue q, and whose further syncs hang until
+// resume is called. awaitSync returns when one does.
+func withHangingSyncs(t *testing.T, change func(*Config), test func(h *testServer, awaitSync, resume func())) {
+	syncdisk.Run(t, func() {
+		var hangs, hanging atomic.Bool
+		resumed := make(chan struct{})
+		disk := syncdisk.New(t, func(string) error {
+			if hangs.Load() {
+				hanging.Store(true)
+				<-resumed
+			}
+			return nil
+		})
+		h := servedFrom(t, disk.Dir, change)
+		h.push("q", "stored")
+		hangs.Store(true)
+		resume := sync.OnceFunc(func() { close(resumed) })
+		defer resume()
+		test(h, func() { h.until("a sync hangs", hanging.Load) }, resume)
+	})
+}
+
+func TestCallsTimeOutWhileASyncHangs(t *testing.T) {
+	withHangingSyncs(t, impatient, func(h *testServer, _, _ func()) {
+		c := h.mux()
+		c.send(pushCall(1, "a"), pushCall(2, "b"))
+		c.expect(1, 503, `"timeout"`)
+		c.expect(2, 503, `"timeout"`)
+		c.send(pushCall(3, "c"))
+		if got, err := c.Await(3); !errors.Is(err, io.EOF) { // the end of the connection releases the client too
+			assert.NilError(t, err)
+			assert.Equal(t, got.Status, 503)
+		}
+	})
+}
+
+func TestALongPollWhoseConnectionEndsWhileASyncHangsKeepsNoLease(t *testing.T) {
+	withHangingSyncs(t, asItIs, func(h *testServer, awaitSync, resume func()) {
+		c := h.mux()
+		c.send(getCall(1, longPoll))
+		awaitSync()
+		c.hangUp()
+		time.Sleep(100 * time.Millisecond) // nothing shows when the broker has read the hang-up
+		resume()
+		h.mux().ask(200, "GET", "/api/v1/pop/queue/q?wait=true&timeout=5000", "", "stored")
+	})
+}
