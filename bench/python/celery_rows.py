@@ -1,7 +1,9 @@
 """The calls of queend_rows.py in Celery, with Redis as its broker and its result backend."""
 
+import contextlib
 import functools
 import json
+import warnings
 from collections.abc import Callable
 from typing import Any
 
@@ -31,6 +33,7 @@ class Celery:
 
     def work(self, r: Round, handle: Handler, ready: Callable[[], None]) -> None:
         self._handle = handle
+        warnings.simplefilter("ignore", celery.exceptions.SecurityWarning)  # about running as root
         celery.signals.worker_ready.connect(lambda **_: ready(), weak=False)
         alone = {"without_gossip": True, "without_mingle": True, "without_heartbeat": True}
         solo = {"pool": "solo", "concurrency": 1, "prefetch_multiplier": r.callers}
@@ -65,11 +68,13 @@ class Celery:
             raise ValueError("it cannot be done")
 
         def cancel(_: int, id: str) -> str:
-            """A revoke is only a broadcast. It is stored when a worker has marked the task."""
+            """A revoke is only a broadcast, which a worker stores. One that has just started may miss it."""
             sent = self._app.AsyncResult(id)
-            sent.revoke()
-            sent.get(propagate=False)
-            return id
+            while True:
+                sent.revoke()
+                with contextlib.suppress(celery.exceptions.TimeoutError):
+                    sent.get(timeout=2, propagate=False)
+                    return id
 
         def state(id: str) -> str:
             return str(self._app.AsyncResult(id).state)

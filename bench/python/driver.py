@@ -72,26 +72,26 @@ async def in_tasks(count: int, callers: int, call: Callable[[int], Any]) -> list
 
 
 def run_worker(r: Round, parent: Connection) -> None:
-    """Reports when it is ready, and waits for a message. A measured worker then sends its timing after the last job.
+    """Reports when it is ready. A measured worker then waits for a message, and sends its timing after the last job.
 
-    One that runs beside the calls responds to a second message with its CPU time since the first.
+    One that runs beside the calls gets two messages, and sends its CPU time between them.
     """
     library = connect()
     row = library.rows(r)[r.call]
     handler = row.work or row.beside
     assert handler
     seen: list[int] = []
-    watches: dict[str, Callable[[], Timing]] = {}
+    watches: list[Callable[[], Timing]] = []  # several threads may begin at once, and the first counts
     ended = itertools.count(1)
 
     def begin(data: Data) -> None:
         if not seen:
-            watches.setdefault("jobs", stopwatch())
+            watches.append(stopwatch())
         seen.append(data["n"])
 
     def end() -> None:
         if next(ended) == r.count and row.work:
-            parent.send(watches["jobs"]())
+            parent.send(watches[0]())
 
     def handle(job: object, data: Data) -> object:
         begin(data)
@@ -110,13 +110,16 @@ def run_worker(r: Round, parent: Connection) -> None:
 
     def ready() -> None:
         parent.send(None)
-        parent.recv()
-        watches["worker"] = stopwatch()
-        threading.Thread(target=report_cpu, daemon=True).start()
+        if row.work:
+            parent.recv()
+        else:
+            threading.Thread(target=report_cpu, daemon=True).start()
 
     def report_cpu() -> None:
         parent.recv()
-        parent.send(watches["worker"]())
+        read = stopwatch()
+        parent.recv()
+        parent.send(read())
 
     library.work(r, handle_async if NAME == "asyncio" else handle, ready)
     assert not row.work or sorted(seen) == list(range(r.count)), "a job has not run exactly once"

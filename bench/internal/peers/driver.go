@@ -19,7 +19,7 @@ import (
 
 const (
 	// stepLimit is how long a driver may take for one step of a round. A worker that misses a job would wait for ever.
-	stepLimit = 2 * time.Minute
+	stepLimit = time.Minute
 
 	checkedCalls = 200 // in a round; a look-up takes longer than most calls
 	jobsAtOnce   = 20  // in a call that pushes or lists many
