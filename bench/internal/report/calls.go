@@ -42,7 +42,7 @@ func (l *RowLine) judgeCalls(targets []Goal) {
 			continue
 		}
 		call, peer := l.only(r.Call), targets[i].Against[0]
-		if slices.ContainsFunc(call.Results, func(r Result) bool { return r.Entry == peer }) {
+		if peer != r.Entry && slices.ContainsFunc(call.Results, func(r Result) bool { return r.Entry == peer }) {
 			c := call.judge(r.Entry, targets[i])
 			c.Call, c.Of, c.Against = r.Call, r.Entry, peer
 			l.Checks = append(l.Checks, c)
