@@ -260,12 +260,50 @@ func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
 	f("audited", func(t *testing.T, w twins) { w.compare(t, admin, "true") })
 	f("not audited", func(t *testing.T, w twins) { w.compare(t, admin, "false") })
 	f("on disk", func(t *testing.T, w twins) {
-		for _, h := range []*teams{w.plain, w.muxed} {
-			flushed := h.do("POST", "/internal/backup", "", "Authorization", h.bearer())
-			assert.Equal(t, flushed.status, 200)
-		}
+		w.plain.flush()
+		w.muxed.flush()
 		w.compare(t, admin, "false")
 	})
+}
+
+// A call that meets data on disk is begun again, and must have changed nothing by then.
+func TestACallThatNeedsTheDiskIsCarriedOutOnce(t *testing.T) {
+	t.Parallel()
+	plain, muxed := newTeams(t), newTeams(t)
+	plainTeam, muxedTeam := plain.addTeam("mine"), muxed.addTeam("mine")
+	token := plain.bearer()
+	c := muxed.mux("Authorization: "+token, "X-Queen-Audit: false")
+	f := func(method, target, body string) {
+		t.Helper()
+		plain.flush()
+		muxed.flush()
+		got := c.do(method, muxedTeam.Replace("/api/v1"+target), muxedTeam.Replace(body))
+		want := plain.do(method, plainTeam.Replace("/api/v1"+target), plainTeam.Replace(body),
+			"Authorization", token, "X-Queen-Audit", "false")
+		assert.Assert(t, want.status < 300, "%s: %d %s", target, want.status, want.body)
+		assert.Equal(t, resultOf(got), resultOf(want))
+	}
+	const (
+		job    = "/jobs/:queue/leased"
+		items  = `"items":[{"queue":":queue","partition":"p","transactionId":"%s","payload":1}]`
+		counts = `"kv":[{"op":"incr","ns":"n","key":"count","delta":1,"forever":true}]`
+	)
+	f("POST", "/push", fmt.Sprintf("{"+items+"}", "pending"))
+	f("POST", job+"/progress?group=g&partition=p", `{"leaseId":":leaseId","progress":1}`)
+	f("POST", job+"/log?group=g", `{"leaseId":":leaseId","lines":["a"]}`)
+	f("GET", job+"?group=g&partition=p&payload=true&history=true", "")
+	f("POST", "/transaction", fmt.Sprintf(
+		`{"operations":[{"type":"ack",`+ackOfTeam+`},{"type":"push",`+items+`}],`+counts+`}`, "next"))
+	f("GET", "/kv/n/count", "")
+	f("POST", "/jobs/:queue/pending/cancel?group=g&partition=p", "")
+	f("POST", "/timers", `[{"op":"schedule","queue":":queue","timerKey":"k","txn":"u","delayMs":1e6,"payload":""}]`)
+	f("POST", "/locks", `[{"op":"acquire","name":"a","ttlSeconds":9},{"op":"acquire","name":"b","ttlSeconds":9}]`)
+	f("GET", "/pop/queue/:queue?consumerGroup=new&subscriptionMode=all&batch=10", "")
+}
+
+func (h *teams) flush() {
+	h.t.Helper()
+	assert.Equal(h.t, h.do("POST", "/internal/backup", "", "Authorization", h.bearer()).status, 200)
 }
 
 func isNotMultiplexed(got response) bool {

@@ -43,7 +43,7 @@ func TestAPowerCutLosesNoCallThatWasAnswered(t *testing.T) {
 		}
 		const job = "/jobs/q/j"
 		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1}]}`, job, `"waiting"`)
-		popped := f("GET", "/pop/queue/q", "", job, `"active"`)
+		popped := f("GET", "/pop/queue/q", "", job, `"running"`)
 		var lease struct{ LeaseID, PartitionID string }
 		assert.NilError(t, json.Unmarshal([]byte(popped.body), &lease))
 		held := `"leaseId":"` + lease.LeaseID + `"`

@@ -293,24 +293,27 @@ func TestAShutdownEndsThePollsAndServesTheCallsOnTheirWay(t *testing.T) {
 		c.expect(3, 201, "queued")
 		c.expect(4, 200, `"messages":[]`)
 		c.expectEnd()
+		c.hangUp()
 		assert.NilError(t, <-stopped)
 	})
 }
 
-// Closing a socket that has unread input resets it, which discards the output that has not left yet.
+// Input that reaches a closed socket resets it, which discards the output that has not left yet.
 func TestACallThatMissesAShutdownDoesNotDestroyTheResponseOfAnother(t *testing.T) {
 	t.Parallel()
-	const payload = 16 << 20 // more than the sockets hold
 	h := served(t)
-	h.begin(pushOf("large", payload)).expect(201)
+	h.begin(pushOf("large", 1<<20)).expect(201) // more than the client's socket holds
 	c := h.mux()
 	c.send(getCall(1, "/api/v1/pop/queue/q?autoAck=true"))
-	h.until("the response is being written", func() bool { return h.server.core.Reads.Held() > payload })
+	h.until("the message is popped", func() bool {
+		return h.server.core.Serving().Telemetry.Stats().Totals.PopMessages == 1
+	})
 	stopped := make(chan error, 1)
 	go func() { stopped <- h.shutdown() }()
-	time.Sleep(time.Second) // the half second of grace ends without any sign
+	time.Sleep(800 * time.Millisecond) // the half second of grace ends without any sign
 	c.send(getCall(2, "/api/v1/whoami"))
 	c.expect(1, 200, `"transactionId":"large"`)
+	c.hangUp()
 	assert.NilError(t, <-stopped)
 }
 
