@@ -19,6 +19,9 @@ const (
 	// maxCalls bounds the open calls of a connection, including those whose responses wait for a slow reader.
 	maxCalls = 1024
 
+	// readBytes is the most that is read at once, and so bounds a batch.
+	readBytes = 64 << 10
+
 	// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
 	grace = 500 * time.Millisecond
 )
@@ -59,7 +62,7 @@ func (c *conn) serve() {
 		case <-ended:
 		}
 	})
-	in := bufio.NewReaderSize(c, transport.ReadBufferBytes)
+	in := bufio.NewReaderSize(c, readBytes)
 	var err error
 	for err == nil {
 		err = c.readFrame(in)
@@ -113,7 +116,7 @@ var errBusy = &engine.Refusal{Code: engine.CodeOverloaded, Text: "too many calls
 // readFrame starts or cancels one call.
 func (c *conn) readFrame(in *bufio.Reader) error {
 	line, err := in.ReadSlice('\n')
-	if errors.Is(err, bufio.ErrBufferFull) {
+	if len(line) > transport.ReadBufferBytes {
 		return mistake{errLine}
 	} else if err != nil {
 		return err

@@ -126,7 +126,7 @@ export class Connection {
 
   /** Makes one attempt that costs no connection. It returns undefined if that is not possible, or fails. */
   async tryMultiplexed<T>(request: Omit<Request, 'lane'>): Promise<T | undefined> {
-    const attempt = await this.#attempt(this.#members[0]!, { ...request, lane: 'none' }, Infinity);
+    const attempt = await this.#attempt(this.#members[0]!, { lane: 'none', ...request }, Infinity);
     return 'value' in attempt ? (attempt.value as T) : undefined;
   }
 
@@ -189,6 +189,10 @@ function silenceOf(request: Request, deadline: number): number {
 
 /** Returns a query string without the parameters that are undefined. */
 export function query(parameters: Record<string, string | number | boolean | undefined>): string {
-  const present = Object.entries(parameters).filter(([, value]) => value !== undefined);
-  return present.map(([name, value]) => `${name}=${encodeURIComponent(value!)}`).join('&');
+  let text = '';
+  for (const name in parameters) {
+    const value = parameters[name];
+    if (value !== undefined) text += `${text && '&'}${name}=${encodeURIComponent(value)}`;
+  }
+  return text;
 }

@@ -1,6 +1,7 @@
 // One attempt at a request, as a plain one or as a call on a multiplexed connection.
 
 import type { IncomingHttpHeaders } from 'node:http';
+import type { Signal } from './abort.js';
 
 export interface Exchange {
   /** The part after /api/v1. */
@@ -8,7 +9,7 @@ export interface Exchange {
   /** JSON text, which makes the request a POST. */
   body?: string;
   method?: 'DELETE';
-  signal?: AbortSignal;
+  signal?: Signal;
 }
 
 export const verbOf = ({ method, body }: Exchange) => method ?? (body === undefined ? 'GET' : 'POST');

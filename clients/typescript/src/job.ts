@@ -1,3 +1,4 @@
+import { Abort } from './abort.js';
 import { Call } from './call.js';
 import { ANY, checkCount, checkOptions } from './check.js';
 import {
@@ -78,7 +79,7 @@ export class Delivery implements Job {
   stopped?: Stopped;
 
   readonly #owner: Owner;
-  #controller?: AbortController; // a signal is costly, so it is made only if the handler reads it
+  readonly #abort = new Abort();
   #unsent?: { body: string; stored: Promise<void> }; // the progress that waits for its turn
   #log?: Log;
 
@@ -103,15 +104,13 @@ export class Delivery implements Job {
   }
 
   get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.stopped) this.#controller.abort(this.stopped);
-    return this.#controller.signal;
+    return this.#abort.signal;
   }
 
   stop(reason: Stopped): void {
     ignoreUnhandledStops();
     this.stopped ??= reason;
-    this.#controller?.abort(this.stopped);
+    this.#abort.abort(this.stopped);
     if (reason.reason === 'timeout') this.#owner.onOverdue(this);
   }
 
@@ -148,7 +147,7 @@ export class Delivery implements Job {
     checkCount(values.length, 1);
     const { leaseId, partition } = this.message;
     const body = this.#owner.place.connection.encode({ leaseId, partition, progress: values[0] });
-    this.signal.throwIfAborted();
+    this.#abort.throwIfAborted();
     if (this.isEnding) return; // as from a callback that comes late
     if (!this.#unsent) {
       const stored = Promise.resolve(this.calls).then(() => this.#storeProgress());
@@ -157,7 +156,7 @@ export class Delivery implements Job {
     }
     this.#unsent.body = body;
     await this.#unsent.stored;
-    this.signal.throwIfAborted();
+    this.#abort.throwIfAborted();
   }
 
   async #storeProgress(): Promise<void> {
@@ -165,7 +164,7 @@ export class Delivery implements Job {
     const { body } = this.#unsent!;
     this.#unsent = undefined;
     const path = `${jobPath({ queue, id: this.message.transactionId })}/progress`;
-    const request = { path, body, has: 'cancelled', signal: this.signal };
+    const request = { path, body, has: 'cancelled', signal: this.#abort };
     try {
       const { cancelled } = await connection.send<{ cancelled: boolean }>(request);
       if (cancelled) this.stop(new Stopped('cancelled'));

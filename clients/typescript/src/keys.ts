@@ -45,7 +45,7 @@ export class Keys<Value = unknown> {
   async put(key: string, value: Value, options: Expiry & { expect?: number }): Promise<boolean> {
     checkCount(arguments.length, 3);
     checkOptions(options, PUT);
-    const { applied } = await this.#apply({ ...options, op: 'put', ns: this.namespace, key, value });
+    const { applied } = await this.#apply({ op: 'put', ns: this.namespace, key, value, ...options });
     return applied === true;
   }
 
@@ -53,7 +53,7 @@ export class Keys<Value = unknown> {
   async delete(key: string, options: { expect?: number } = {}): Promise<boolean> {
     checkCount(arguments.length, 2);
     checkOptions(options, VERSION);
-    const { applied } = await this.#apply({ ...options, op: 'delete', ns: this.namespace, key });
+    const { applied } = await this.#apply({ op: 'delete', ns: this.namespace, key, ...options });
     return applied === true;
   }
 
@@ -64,7 +64,7 @@ export class Keys<Value = unknown> {
     checkCount(arguments.length, 3);
     check('delta', delta, NUMBER);
     checkOptions(options, INCREMENT);
-    const { applied, value } = await this.#apply({ ...options, op: 'incr', ns: this.namespace, key, delta });
+    const { applied, value } = await this.#apply({ op: 'incr', ns: this.namespace, key, delta, ...options });
     if (!applied) return undefined;
     const sum = typeof delta === 'bigint' && Number.isSafeInteger(value) ? BigInt(value as number) : value;
     if (typeof sum === typeof delta) return sum as typeof delta;

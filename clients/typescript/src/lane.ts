@@ -1,3 +1,4 @@
+import type { Signal } from './abort.js';
 import { until, within } from './time.js';
 
 /** Bounds the open requests of one kind, and so their connections. The others wait in order. */
@@ -7,7 +8,7 @@ export class Lane {
   constructor(private free: number) {}
 
   /** Resolves when the caller has a place, which it must leave again. It rejects after ms. */
-  async enter(ms: number, signal?: AbortSignal): Promise<void> {
+  async enter(ms: number, signal?: Signal): Promise<void> {
     if (this.free > 0) return void this.free--;
     let admit!: () => void;
     const admitted = new Promise<void>((resolve) => this.#waiting.add(admit = resolve));

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { Abort } from './abort.js';
 import { check, checkCount, checkOptions, NAME, POSITIVE, type Rules } from './check.js';
 import type { Connection, Request } from './connection.js';
 import { LockLost } from './errors.js';
@@ -23,8 +24,8 @@ type Terms = { name: string; ttlSeconds: number; owner: string };
 export class Lock {
   readonly #connection: Connection;
   readonly #terms: Terms;
-  readonly #loss = new AbortController();
-  readonly #released = new AbortController();
+  readonly #loss = new Abort();
+  readonly #released = new Abort();
   #permit!: Permit;
   #expiry = 0; // the earliest, by performance.now
 
@@ -90,17 +91,17 @@ export class Lock {
     void this.#renewUntilReleased();
     void this.#watchExpiry();
     const [outcome] = await Promise.allSettled([(async () => work(this))()]);
-    if (!this.#released.signal.aborted) {
+    if (!this.#released.aborted) {
       const isInTime = performance.now() < this.#expiry;
       // If the release fails, the permit expires by itself.
       const wasHeld = await this.#release(this.#expiry).catch(() => undefined);
       if (!(wasHeld ?? isInTime)) this.#lose();
     }
     if (outcome.status === 'fulfilled') {
-      this.signal.throwIfAborted();
+      this.#loss.throwIfAborted();
       return outcome.value;
     }
-    const isOwnError = !this.signal.aborted || outcome.reason === this.signal.reason;
+    const isOwnError = !this.#loss.aborted || outcome.reason === this.#loss.reason;
     throw isOwnError ? outcome.reason : new LockLost(this.#terms.name, { cause: outcome.reason });
   }
 
@@ -120,8 +121,8 @@ export class Lock {
 
   /** Returns whether the permit is still held afterwards. */
   async #sleep(ms: number): Promise<boolean> {
-    await pause(Math.min(Math.max(ms, 0), MAX_TIMER_MS), this.#released.signal).catch(() => {});
-    return !this.#released.signal.aborted && !this.signal.aborted;
+    await pause(Math.min(Math.max(ms, 0), MAX_TIMER_MS), this.#released).catch(() => {});
+    return !this.#released.aborted && !this.#loss.aborted;
   }
 
   #lose(): void {
@@ -147,7 +148,7 @@ export class Lock {
   async #renew(deadline?: number): Promise<boolean> {
     const { slot, token } = this.#permit;
     const isRenewed = await this.#obtain({ op: 'renew', slot, token }, deadline);
-    if (!isRenewed && !this.#released.signal.aborted) this.#lose();
+    if (!isRenewed && !this.#released.aborted) this.#lose();
     return isRenewed;
   }
 
@@ -155,7 +156,7 @@ export class Lock {
   async #obtain(operation: Omit<LockOperation, 'name'>, deadline?: number): Promise<boolean> {
     let sent = 0;
     const onSend = () => (sent = performance.now());
-    const permit = await this.#apply({ ...operation, ...this.#terms }, { deadline, onSend });
+    const permit = await this.#apply(Object.assign(operation, this.#terms), { deadline, onSend });
     if (!permit.acquired && !permit.renewed) return false;
     this.#permit = permit;
     this.#expiry = sent + this.#terms.ttlSeconds * 1000;
@@ -165,7 +166,7 @@ export class Lock {
   async #apply(operation: LockOperation, more: Partial<Request>): Promise<Permit> {
     const body = JSON.stringify({ operations: [operation] });
     const lane = operation.op === 'acquire' ? 'call' : 'lease';
-    const request: Request = { ...more, path: '/locks', body, has: 'results', lane };
+    const request: Request = { path: '/locks', body, has: 'results', lane, ...more };
     const { results } = await this.#connection.send<{ results: [Permit] }>(request);
     return results[0];
   }

@@ -2,9 +2,9 @@
 
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { onAbort } from './abort.js';
 import { type Exchange, type Failure, type Response, SILENCE_MS, verbOf } from './exchange.js';
 import { Mux } from './mux.js';
-import { onAbort } from './time.js';
 
 /** A request as data that a thread can be given. */
 export interface PlainRequest {

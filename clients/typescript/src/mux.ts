@@ -1,8 +1,8 @@
 // A multiplexed connection, on which many calls are open at once (docs/reference/multiplexing.md).
 
 import type { Socket } from 'node:net';
+import { onAbort } from './abort.js';
 import { type Exchange, type Failure, type Response, SILENCE_MS, verbOf } from './exchange.js';
-import { onAbort } from './time.js';
 
 const MAX_CALLS = 512; // half of the broker's limit
 const MAX_BODY_BYTES = 64 << 10; // the broker's limit

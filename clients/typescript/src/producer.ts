@@ -111,7 +111,7 @@ export class Producer<Data, Result> {
     const { id = randomUUID(), headers, ...terms } = options;
     const { queue, preset } = this.#place;
     const own = headersFor(headers, this.#jobName, true);
-    return { ...terms, queue, preset, transactionId: id, payload: data ?? null, headers: own };
+    return { queue, preset, transactionId: id, payload: data ?? null, headers: own, ...terms };
   }
 
   /** Returns a timer for a step or a transaction. */
@@ -124,7 +124,6 @@ export class Producer<Data, Result> {
     if (!recurs && terms.delayMs === undefined) throw new TypeError('a timer needs delayMs or cron');
     const { connection, queue, preset } = this.#place;
     return {
-      ...terms,
       op: 'schedule',
       queue,
       preset,
@@ -133,6 +132,7 @@ export class Producer<Data, Result> {
       follow: (id !== undefined && !recurs) || undefined,
       payload: Buffer.from(connection.encode(data ?? null)).toString('base64'),
       headers: headersFor(headers, this.#jobName, !recurs),
+      ...terms,
     };
   }
 

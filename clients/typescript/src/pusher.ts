@@ -1,6 +1,5 @@
 // Lets the concurrent pushes to one queue share requests.
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Connection } from './connection.js';
 import { Refused, Unavailable } from './errors.js';
 import type { PushResult } from './wire.js';
@@ -32,7 +31,7 @@ export class Pusher {
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    await nextTurn();
+    await new Promise((resolve) => process.nextTick(resolve)); // for the callers that the same response has resumed
     while (this.#waiting.length > 0) {
       const items = this.#takeBatch();
       try {

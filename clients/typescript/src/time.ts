@@ -1,3 +1,5 @@
+import { onAbort, type Signal } from './abort.js';
+
 /** The longest delay of a timer. A longer one would fire at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -6,22 +8,8 @@ export function backOff(failures: number): number {
   return Math.min(100 * 2 ** failures, 2000) * (1 - Math.random() / 2);
 }
 
-const listeners = new WeakMap<AbortSignal, Set<() => void>>();
-
-/**
- * Calls back when a signal aborts, until the returned function is called. All callers share one listener, because
- * Node.js warns about more than ten.
- */
-export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
-  if (!signal) return () => {};
-  const callbacks = listeners.get(signal) ?? new Set();
-  if (!listeners.has(signal)) signal.addEventListener('abort', () => callbacks.forEach((call) => call()));
-  listeners.set(signal, callbacks.add(callback));
-  return () => callbacks.delete(callback);
-}
-
 /** Waits for a promise, or rejects with the reason of the signal. */
-export async function until<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
+export async function until<T>(promise: Promise<T>, signal?: Signal): Promise<T> {
   let forget = () => {};
   try {
     return await new Promise((resolve, reject) => {
@@ -35,7 +23,7 @@ export async function until<T>(promise: Promise<T>, signal?: AbortSignal): Promi
 }
 
 /** Sleeps, or rejects with the reason of the signal. */
-export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+export async function pause(ms: number, signal?: Signal): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   await until(new Promise((resolve) => (timer = setTimeout(resolve, ms))), signal).finally(() => clearTimeout(timer));
 }

@@ -46,10 +46,11 @@ export class Draft {
   /** Commits it, or throws RolledBack. With the JSON of an ack, it is the step of that job. */
   async commit(request: Pick<Request, 'once' | 'onRetry'>, ack?: string): Promise<void> {
     const locks = this.#keys.filter((key) => typeof key !== 'string');
-    const done = await Lock.betweenRenewals(locks, () => {
+    const send = () => {
       const body = this.#body(ack);
-      return this.#connection.send<Committed>({ ...request, path: '/transaction', body, has: 'results' });
-    });
+      return this.#connection.send<Committed>({ path: '/transaction', body, has: 'results', ...request });
+    };
+    const done = await (locks.length > 0 ? Lock.betweenRenewals(locks, send) : send());
     if (done.success) return;
     const subject = ack ? 'step' : 'transaction';
     throw new RolledBack(`the ${subject} was rolled back: ${done.error}`, done.reason ?? '', done.kvReason);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { constants, hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { onAbort } from './abort.js';
 import { AckSender, type Finished } from './acks.js';
 import {
   BOOLEAN, checkCount, checkOptions, FUNCTION, milliseconds, POSITIVE, type Rules, SIGNAL, TEXT,
@@ -13,7 +14,7 @@ import { Delivery, type Job, type Owner } from './job.js';
 import { Lease } from './lease.js';
 import type { Route } from './named.js';
 import { type Ending, outcomeOfFailure, run } from './run.js';
-import { MAX_TIMER_MS, onAbort, pause } from './time.js';
+import { MAX_TIMER_MS, pause } from './time.js';
 import type { Popped } from './wire.js';
 
 export interface WorkerOptions {
@@ -36,6 +37,7 @@ const OPTIONS: Rules<WorkerOptions> = {
 };
 
 const MAX_POP = 64; // the broker's limit of partitions in one pop
+const FEW_ACKS = 8;
 const EMPTY_POP_MS = 100; // the least time between pops that bring nothing
 const BLOCKED_MS = 100; // after handlers have blocked this long, the acks and renewals go before the next one
 const OVERDUE_MS = 2000; // a handler that is timed out keeps its place this long
@@ -345,7 +347,8 @@ export class Worker {
 
   // One request is open at a time, and the jobs that finish meanwhile go together in the next. The pop for their
   // places is sent first, so that the broker serves it while this process decodes the last response and encodes the
-  // acks. Acks that followed it more closely would join its commit, and so delay its jobs.
+  // acks. Acks that followed it more closely would join its commit, and so delay its jobs. Only a few acks do share
+  // the commit of their pop, because a second one would take longer than they do.
   async #sendAcks(): Promise<void> {
     await nextTurn(); // for the other jobs that finish in this turn of the event loop
     while (this.#finished.length > 0) {
@@ -364,7 +367,7 @@ export class Worker {
     if (this.#batchSize > 0 || this.#finished.length === 0) return;
     this.#batchSize = this.#finished.length;
     this.#free(this.#batchSize);
-    await nextTurn();
+    if (this.#batchSize > FEW_ACKS) await nextTurn();
   };
 
   /** Lets a result wait for room on the disk. It takes a place meanwhile, which bounds the memory of such results. */
