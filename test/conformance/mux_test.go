@@ -19,8 +19,9 @@ func TestS3_AMultiplexedConnectionAnswersCallsOutOfOrder(t *testing.T) {
 	assert.NilError(t, document.check("GET", "/api/v1/mux", "", http.StatusSwitchingProtocols, nil, nil))
 
 	q := e.queue()
-	poll, push := "/api/v1/pop/queue/"+q+"?wait=true", `{"items":[`+item(q, "p", "a", "1")+`]}`
-	assert.NilError(t, m.Send(harness.CallFrame(1, "GET", poll, ""), harness.CallFrame(2, "POST", "/api/v1/push", push)))
+	poll := harness.CallFrame(1, "GET", "/api/v1/pop/queue/"+q+"?wait=true", "")
+	push := harness.CallFrame(2, "POST", "/api/v1/push", `{"items":[`+item(q, "p", "a", "1")+`]}`)
+	assert.NilError(t, m.Send(poll, push))
 	for id, status := range map[int]int{1: http.StatusOK, 2: http.StatusCreated} {
 		got, err := m.Await(id)
 		assert.NilError(t, err)
