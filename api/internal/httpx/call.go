@@ -1,6 +1,8 @@
 package httpx
 
 import (
+	"strings"
+
 	"github.com/valyala/fasthttp"
 
 	"queend/internal/membudget"
@@ -83,7 +85,7 @@ func (r *Request) mayBeCarried() bool {
 	switch c := r.Route; {
 	case c.Scoping == Undeclared, c.Scoping == BrokerWide, c.Scoping == OfCluster:
 	case c.Level == Public, c.Level == AdminOnly, c.Is(Upgrades | foreign):
-	default:
+	case strings.HasPrefix(c.Pattern, "/api/v1/"), strings.HasPrefix(c.Pattern, "/streams/v1/"):
 		return true
 	}
 	r.fail(fasthttp.StatusForbidden, "not_multiplexed", "this route needs a plain HTTP request")

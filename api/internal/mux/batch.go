@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/membudget"
@@ -32,19 +33,22 @@ type batch struct {
 	frames  []byte
 	pending []pending
 
-	watchdog  *time.Timer // responds if the commit hangs
-	responded sync.WaitGroup
+	watchdog *time.Timer // calls giveUp
+	gaveUp   sync.WaitGroup
 }
 
 // pending describes a response until it is durable, with enough detail to replace it by an error.
 type pending struct {
 	httpx.Timing
-	id   int
-	undo func()
+	id     int
+	undo   func()
+	leased bool // see httpx.Request
+	isLong bool // it has no frame, unless the commit fails
 }
 
-// try serves a call unless it needs a goroutine, and reports whether it has.
-func (b *batch) try(call *call) (served bool) {
+// try serves a call unless it needs a goroutine, and reports whether it is finished. A long response needs one too,
+// which sends it in parts once it is durable.
+func (b *batch) try(call *call) (finished bool) {
 	began := b.server.Now()
 	if b.commit != nil && (began-b.began > batchTime.Microseconds() || len(b.frames) >= bufferBytes) {
 		b.end()
@@ -54,16 +58,27 @@ func (b *batch) try(call *call) (served bool) {
 	if r.FindRoute() != nil || !r.FitsBatch() || !b.join(began) {
 		return false
 	}
-	r.Broker, r.Batch, r.Memory = b.broker, b.commit, b.memory
+	r.Broker, r.Batch = b.broker, b.commit
 	r.ServeCarried(nil)
-	if !r.MustWait {
-		r.Finish()
-		b.frames = appendLast(b.frames, call.id, &response.Header, response.Body())
-		b.pending = append(b.pending, pending{r.Timing(began), call.id, call.Undo})
+	if r.MustWait {
+		call.reset()
+		return false
 	}
-	r.KeepResponse(len(b.frames))
+	r.Finish()
+	body := response.Body()
+	isLong := len(body) > partBytes
+	b.pending = append(b.pending, pending{r.Timing(began), call.id, call.Undo, r.Leased, isLong})
+	r.KeepResponse(len(body))
+	if isLong {
+		if call.isHandled = b.end(); call.isHandled {
+			return false
+		}
+	} else {
+		b.frames = appendLast(b.frames, call.id, &response.Header, body)
+		b.memory.Keep(int64(len(b.frames)))
+	}
 	call.reset()
-	return !r.MustWait
+	return true
 }
 
 // join begins a batch unless one is open. It returns false on a member of a cluster.
@@ -79,39 +94,54 @@ func (b *batch) join(now int64) bool {
 
 // end commits the batch, if one is open, and sends its responses. The reader must call it before it waits for anything,
 // because an open batch holds up all commits.
-func (b *batch) end() {
+func (b *batch) end() (durable bool) {
 	commit := b.commit
 	if commit == nil {
-		return
+		return true
 	}
 	b.commit = nil
-	b.responded.Add(1)
+	b.gaveUp.Add(1)
 	limit := min(b.server.PushTimeout, b.server.StatementTimeout)
 	if b.watchdog == nil {
-		b.watchdog = time.AfterFunc(limit, func() { b.respond(engine.ErrDeadline) })
+		b.watchdog = time.AfterFunc(limit, b.giveUp)
 	} else {
 		b.watchdog.Reset(limit)
 	}
-	if err := commit.End(); b.watchdog.Stop() { // a sync cannot be interrupted
-		b.respond(err)
+	err := commit.End() // a sync cannot be interrupted
+	if !b.watchdog.Stop() {
+		b.gaveUp.Wait()
+		return false
 	}
-	b.responded.Wait()
+	b.gaveUp.Done()
+	b.respond(err)
+	return err == nil
+}
+
+// giveUp responds to a batch whose commit hangs, and ends the connection, which nothing reads meanwhile.
+func (b *batch) giveUp() {
+	defer b.gaveUp.Done()
+	b.respond(engine.ErrDeadline)
+	b.out.end()
 }
 
 // respond sends the responses, or if the commit has failed, the error for each.
 func (b *batch) respond(err error) {
-	defer b.responded.Done()
 	if err != nil {
 		b.fail(err)
 	}
 	var undo []func()
+	var leased bool
 	now := b.server.Now()
 	for i := range b.pending {
 		a := &b.pending[i]
 		b.server.ObserveAt(&a.Timing, now)
-		if a.undo != nil {
+		if a.undo != nil && !a.isLong {
 			undo = append(undo, a.undo)
 		}
+		leased = leased || a.leased
+	}
+	if leased && transport.HungUp(b.out.socket) { // a write would succeed, and so release no message (R11)
+		b.out.abort()
 	}
 	if len(b.frames) > 0 && b.out.add(func(dst []byte) []byte { return append(dst, b.frames...) }, undo...) {
 		b.out.flush()

@@ -11,15 +11,15 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/api/internal/transport"
 )
 
 // call is one request on a connection, with its response. It is reused with its goroutine (see pool).
 type call struct {
 	httpx.Call
-	conn  *conn
-	id    int
-	start chan struct{} // receives for each request, and is closed after the last
+	conn      *conn
+	id        int
+	isHandled bool          // a batch has set its response
+	start     chan struct{} // receives for each request, and is closed after the last
 }
 
 func newCall(c *conn) *call {
@@ -50,10 +50,12 @@ func (call *call) read(h *head, in io.Reader) error {
 // serve runs the handler on the call's goroutine, and sends the response.
 func (call *call) serve() {
 	c, response := call.conn, &call.Ctx.Response
-	c.server.ServeCall(&call.Call)
+	if !call.isHandled {
+		c.server.ServeCall(&call.Call)
+	}
 	rest, err := call.sendParts(response)
 	if err != nil { // as on a plain connection, only its end can tell that a response has broken off
-		transport.Abort(c.socket.NetConn())
+		c.out.abort()
 	}
 	var undo []func()
 	if call.Undo != nil {
@@ -79,7 +81,7 @@ func (call *call) reset() {
 	call.Ctx.Response.ReleaseBody(maxBodyBytes)
 	call.Ctx.Response.Reset() // this also ends a streamed response
 	call.Memory.Release()
-	call.Undo = nil
+	call.Undo, call.isHandled = nil, false
 }
 
 // sendParts sends all of the body but its last part, which it returns.

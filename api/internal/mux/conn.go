@@ -39,6 +39,7 @@ type conn struct {
 	mu       sync.Mutex
 	open     map[int]*call // by id, those on goroutines until the last frame of the response is buffered
 	stopping bool
+	active   time.Time // the last input or response
 	renewed  time.Time // the read deadline
 }
 
@@ -78,6 +79,10 @@ func (c *conn) serve() {
 	}
 	c.calls.close()
 	c.served.Wait()
+	if c.stopping && time.Since(c.active) < 2*grace { // a late call would reset the connection under these responses
+		transport.LingerOn(c.socket)
+	}
+	_ = c.socket.Close() //nolint:errcheck // every write has reported its error
 }
 
 // Read ends the batch and reads from the socket. It fails once that has been idle for too long.
@@ -93,6 +98,7 @@ func (c *conn) renewDeadline() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, idle := time.Now(), c.server.HTTP.IdleTimeout
+	c.active = now
 	if c.stopping || now.Sub(c.renewed) < idle/64 {
 		return nil
 	}
@@ -144,6 +150,9 @@ func (c *conn) begin(h *head, in *bufio.Reader) error {
 	case c.admit(call):
 		call.start <- struct{}{}
 		return nil
+	case call.isHandled: // it is too late to refuse it
+		call.serve()
+		return nil
 	default:
 		c.batch.end()
 		c.refuse(h.id, errBusy) // this waits for a slow reader, so that nothing more is read meanwhile
@@ -169,12 +178,15 @@ func (c *conn) admit(call *call) bool {
 	return true
 }
 
-// forget ends a call that admit has opened, and reports whether others are open.
+// forget ends a call on its goroutine, and reports whether others are open.
 func (c *conn) forget(id int) (others bool) {
-	c.server.Calls.Free()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.open, id)
+	if c.open[id] != nil {
+		c.server.Calls.Free()
+		delete(c.open, id)
+	}
+	c.active = time.Now()
 	return len(c.open) > 0
 }
 

@@ -38,7 +38,7 @@ func upgrade(r *httpx.Request) {
 	r.Broker = nil                  // a retired one must not stay in memory
 	r.RequestedWait = math.MaxInt64 // its length is no latency
 	r.Ctx.HijackSetNoResponse(true)
-	r.Ctx.Hijack(func(net.Conn) {}) // fasthttp then closes the connection
+	r.Ctx.Hijack(func(net.Conn) {}) // fasthttp then lets go of the connection
 
 	socket := transport.Underlying(r.Ctx.Conn())
 	const switched = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n"

@@ -60,7 +60,7 @@ func (w *writer) flush() {
 			err = w.socket.Send(out.bytes)
 		}
 		if err != nil {
-			transport.Abort(w.socket.NetConn())
+			w.abort()
 			for _, undo := range out.undo {
 				undo()
 			}
@@ -79,6 +79,19 @@ func (w *writer) take(result error) (out *output) {
 	w.flushing = out != nil
 	w.room.Broadcast()
 	return out
+}
+
+// abort closes the socket at once.
+func (w *writer) abort() { transport.Abort(w.socket.NetConn()) }
+
+// end closes the sending side, after the frames that have been added.
+func (w *writer) end() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.flushing {
+		w.room.Wait()
+	}
+	transport.HalfClose(w.socket)
 }
 
 func (w *writer) failure() error {
