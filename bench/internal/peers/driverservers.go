@@ -23,6 +23,9 @@ func (q *Queend) durability() string {
 }
 
 func (q *Queend) clear(ctx context.Context) error {
+	if q.shape.Pools {
+		return q.Open(ctx, 0) // the pools and the state of their keys last, as they would in a queue that is in use
+	}
 	c := client.Caller{Target: q.process.Target}
 	defer c.Close()
 	for _, queue := range []string{q.queue, nextQueue} {
