@@ -16,6 +16,7 @@ import (
 
 func TestNoHandlerStartsUnderALeaseThatMayHaveEnded(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)
@@ -38,6 +39,7 @@ func TestNoHandlerStartsUnderALeaseThatMayHaveEnded(t *testing.T) {
 
 func TestAJobThatArrivesLateInALongPollRunsAtOnce(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)
@@ -76,6 +78,7 @@ func TestAHungHandlerGivesUpItsPlaceAndTooManyEndTheWorker(t *testing.T) {
 
 func TestAHandlerThatOutlastsItsLeaseKeepsItsPlaceAndItsWorker(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)
@@ -96,6 +99,7 @@ func TestAHandlerThatOutlastsItsLeaseKeepsItsPlaceAndItsWorker(t *testing.T) {
 
 func TestAFailureDuringAShutdownIsNotCharged(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(0, 0)
@@ -138,6 +142,7 @@ func cutBody(w http.ResponseWriter, _ *http.Request) {
 
 func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(0, 0)
@@ -164,6 +169,7 @@ func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
 
 func TestTheEmptySuccessOfAProxyCausesNoHotLoopAndCancelsNothing(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(0, 0)
@@ -188,6 +194,7 @@ func TestTheEmptySuccessOfAProxyCausesNoHotLoopAndCancelsNothing(t *testing.T) {
 
 func TestAResultThatCannotBeStoredIsLeftOut(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		r.intercept(func(req *http.Request) bool { return req.ContentLength > 10_000 }, page(413))
 		d := r.startDriver()
@@ -208,6 +215,7 @@ func TestAResultThatCannotBeStoredIsLeftOut(t *testing.T) {
 
 func TestAwaitedResultsShareConnections(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)

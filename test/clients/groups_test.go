@@ -13,6 +13,7 @@ import (
 // In a rolling deploy, the workers with the new group start while those without one are running jobs (J12).
 func TestWorkersWithoutAGroupLoseAndDoubleNoJobWhenTheFirstGroupTakesOver(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		old, named := r.startDriver(), r.startDriver()
 		old.group = ""

@@ -44,6 +44,7 @@ func (r *rig) workOn(id string, retryLimit int) (*driver, job) {
 
 func TestAHandleSaysThatItsPushIsADuplicate(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		assert.DeepEqual(r, d.enqueue(command{JobID: "now"}, 1, 2), []bool{false, true})
@@ -60,6 +61,7 @@ func TestAHandleSaysThatItsPushIsADuplicate(t *testing.T) {
 
 func TestOnlyTheLastVersionOfAReplacedJobRuns(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d, waiter := r.startDriver(), r.startDriver()
 		first := command{JobID: "j", Replace: true, MS: hour} // it also creates the queue
@@ -138,6 +140,7 @@ func TestTheQueueAndTheIDAreEnoughToFollowAJob(t *testing.T) {
 
 func TestTheResultOfAPurgedJobSaysThatItWasSkipped(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.enqueue(command{JobID: "j", Partition: "p"}, 1)
@@ -151,6 +154,7 @@ func TestTheResultOfAPurgedJobSaysThatItWasSkipped(t *testing.T) {
 
 func TestTheLinesOfALogAreStoredInOrderBeforeTheJobEnds(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		d, j := r.workOn("j", 1)
 		var requests atomic.Int32
 		for range 20 {
@@ -177,6 +181,7 @@ func TestTheLinesOfALogAreStoredInOrderBeforeTheJobEnds(t *testing.T) {
 
 func TestALogThatIsFullOrLostDoesNotFailItsJob(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		d, j := r.workOn("j", 0)
 		r.drop("/log")
 		j = r.then(j, action{Do: "log", Lines: []string{"once"}})

@@ -21,6 +21,7 @@ func (r *rig) holder() client.Permit {
 
 func TestALockRenewsItselfButNotDuringATransactionWithItsGuard(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.begin(command{Do: "lock", ID: "l", TTLSeconds: 4})

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -18,7 +19,10 @@ import (
 
 // proxy is what the proxies between the drivers and the brokers share.
 type proxy struct {
+	isPlain bool // see refuseUpgrades
+
 	mu       sync.Mutex
+	upgraded []io.Closer // the multiplexed connections to the brokers
 	faults   []*fault
 	open     map[*http.Request]bool
 	mostOpen int
@@ -54,6 +58,7 @@ func (r *rig) connect(brokers ...*harness.Broker) {
 		broker := httputil.NewSingleHostReverseProxy(target)
 		broker.Transport = &http.Transport{}
 		broker.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+		broker.ModifyResponse = r.noteUpgrade
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			r.serve(w, req, broker)
 		}))
@@ -65,7 +70,37 @@ func (r *rig) connect(brokers ...*harness.Broker) {
 	assert.NilError(r, err)
 }
 
+// refuseUpgrades makes every call a request that the proxies see, as faults need. It must precede connect.
+func (p *proxy) refuseUpgrades() { p.isPlain = true }
+
+func (p *proxy) noteUpgrade(response *http.Response) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if response.StatusCode == http.StatusSwitchingProtocols {
+		p.upgraded = append(p.upgraded, response.Body)
+	}
+	return nil
+}
+
+// cutUpgraded closes the multiplexed connections, and returns their number.
+func (p *proxy) cutUpgraded() (cut int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, conn := range p.upgraded {
+		if conn.Close() == nil {
+			cut++
+		}
+	}
+	p.upgraded = nil
+	return cut
+}
+
 func (p *proxy) serve(w http.ResponseWriter, req *http.Request, broker http.Handler) {
+	if p.isPlain && req.Header.Get("Upgrade") != "" {
+		req.Header.Del("Upgrade")
+		broker.ServeHTTP(w, req)
+		return
+	}
 	f := p.begin(req)
 	struck := true // also if the fault cuts the connection, which is a panic
 	defer func() {

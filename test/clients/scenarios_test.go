@@ -29,6 +29,7 @@ func TestAJobThatWasPushedBeforeItsGroupGivesProgressAndAResult(t *testing.T) {
 
 func TestLostResponsesDoubleNoPushAndRepeatNoJob(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		for _, path := range []string{"/configure", "/push", "/ack", "/progress", "/jobs/"} {
@@ -51,6 +52,7 @@ func TestLostResponsesDoubleNoPushAndRepeatNoJob(t *testing.T) {
 
 func TestTheJobsOfALostPopReturn(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(0, 0)
@@ -65,6 +67,7 @@ func TestTheJobsOfALostPopReturn(t *testing.T) {
 // The other job of the pop keeps the lease alive while a step is repeated.
 func TestAStepTakesEffectOnceAlthoughItsResponseIsLost(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)
@@ -114,6 +117,7 @@ func TestAPartitionKeepsItsOrderThroughRetriesAndDeadLetters(t *testing.T) {
 
 func TestASlowHandlerKeepsItsLeaseAndLearnsOfACancel(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
+		r.refuseUpgrades()
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(3, 0)

@@ -34,7 +34,7 @@ const OPTIONS: Rules<ClientOptions> = {
 };
 
 export interface Request extends Expected {
-  /** For a plain request. Each lane has its own connections, so that no number of calls holds up an ack or a renewal. */
+  /** For a plain request. Each lane has its own connections, so that no calls hold up an ack or a renewal. */
   lane?: 'call' | 'wait' | 'lease' | 'pop' | 'none';
   /** A second copy would have a second effect, so the request is repeated only if it certainly had none. */
   once?: boolean;

@@ -10,6 +10,8 @@ export interface Exchange {
   body?: string;
   method?: 'DELETE';
   signal?: Signal;
+  /** The broker refuses its route on a multiplexed connection. */
+  plain?: boolean;
 }
 
 export const verbOf = ({ method, body }: Exchange) => method ?? (body === undefined ? 'GET' : 'POST');

@@ -42,7 +42,8 @@ export class Mux {
     this.#clock = setInterval(this.#tick, TICK_MS).unref();
     let cause = new Error('the connection has closed');
     socket.setNoDelay().setTimeout(0).unref();
-    socket.on('error', (error) => (cause = error)).on('close', () => this.#end(cause)).on('end', () => socket.destroy());
+    socket.on('error', (error) => (cause = error)).on('close', () => this.#end(cause));
+    socket.on('end', () => socket.destroy());
     if (early.length > 0) socket.unshift(early);
     socket.on('data', this.#receive);
   }

@@ -53,9 +53,9 @@ export class Results {
   async wait(job: JobName, signal?: AbortSignal): Promise<JobStatus> {
     for (let round = 0; ; round++) {
       const next = performance.now() + Math.min(backOff(round), MAX_PAUSE_MS);
-      const status = await this.#pollMultiplexed(job, signal) ?? await (
-        this.#polls < (round === 0 ? MAX_POLLS : MAX_LATER_POLLS) ? this.#poll(job, signal) : this.#lookUpShared(job, signal)
-      );
+      const mayPoll = () => this.#polls < (round === 0 ? MAX_POLLS : MAX_LATER_POLLS);
+      const status = await this.#pollMultiplexed(job, signal)
+        ?? await (mayPoll() ? this.#poll(job, signal) : this.#lookUpShared(job, signal));
       if (!UNFINISHED.includes(status.state)) return status;
       // This also paces a long poll, to which a broker that is stopping responds at once.
       await pause(Math.max(next - performance.now(), 0), signal);
@@ -78,7 +78,8 @@ export class Results {
   }
 
   #lookUp(job: JobName, more: Record<string, number | boolean>, signal?: AbortSignal): Promise<JobStatus> {
-    return this.connection.send({ path: lookUpPath(job, more), has: 'state', lane: 'wait', signal, deadline: Infinity });
+    const path = lookUpPath(job, more);
+    return this.connection.send({ path, has: 'state', lane: 'wait', signal, deadline: Infinity });
   }
 
   async #lookUpShared(job: JobName, signal?: AbortSignal): Promise<JobStatus> {

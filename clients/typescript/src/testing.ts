@@ -49,7 +49,8 @@ export async function startBroker(settings: Record<string, string> = {}): Promis
 
 async function advance(connection: Connection, advanceMs: number): Promise<void> {
   check('the time', advanceMs, COUNT);
-  await connection.send({ path: '/test/clock', body: JSON.stringify({ advanceMs }), has: 'now', once: true });
+  const body = JSON.stringify({ advanceMs });
+  await connection.send({ path: '/test/clock', body, has: 'now', once: true, plain: true });
 }
 
 interface Drained {
@@ -68,7 +69,7 @@ async function drain(connection: Connection, all: (Worker | { timeoutMs?: number
   const failures = workers.map(({ done }) => done.then(() => new Promise<never>(() => {})));
   for (let left = Math.ceil(timeoutMs); ; left -= POLL_MS) {
     const body = JSON.stringify({ queues, timeoutMs: Math.min(left, POLL_MS) });
-    const draining = connection.send<Drained>({ path: '/test/drain', body, has: 'empty', once: true });
+    const draining = connection.send<Drained>({ path: '/test/drain', body, has: 'empty', once: true, plain: true });
     const { empty, busy } = await Promise.race([draining, ...failures]);
     if (empty) return;
     if (left <= POLL_MS) throw new Error(`after ${timeoutMs} ms, jobs still run or wait in ${busy.join(', ')}`);

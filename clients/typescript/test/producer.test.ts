@@ -5,8 +5,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { TLSSocket } from 'node:tls';
 import { Queend, startBroker } from 'queend';
-import { refuse, start } from './rig.js';
+import { eventually, refuse, start } from './rig.js';
 
 test('concurrent pushes share requests and keep their order', async (t) => {
   const { queend, paths, working } = await start(t);
@@ -148,7 +149,10 @@ test('TLS needs the private authority', async (t) => {
     '-addext', 'subjectAltName=IP:127.0.0.1', '-out', cert, '-keyout', key], { stdio: 'ignore' });
   const { url, stop } = await startBroker({ QUEEN_TLS_CERT: cert, QUEEN_TLS_KEY: key });
   t.after(stop);
-  await new Queend({ url, ca: readFileSync(cert) }).queue('q').push(1);
+  const queue = new Queend({ url, ca: readFileSync(cert) }).queue('q');
+  const upgraded = t.mock.method(TLSSocket.prototype, 'write');
+  const isMultiplexed = () => upgraded.mock.calls.some(({ arguments: [text] }) => /^\d+ \d+ POST/.test(String(text)));
+  await eventually(() => queue.push(1).then(isMultiplexed));
   const distrusting = new Queend({ url, timeoutMs: 0 });
   await assert.rejects(distrusting.queue('q').push(1), { name: 'Unavailable', message: /certificate/ });
 });

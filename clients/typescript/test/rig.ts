@@ -25,11 +25,12 @@ export async function collect<T>(items: AsyncIterable<T>) {
   return all;
 }
 
-/** Starts a broker behind a proxy that records the paths of its requests. */
+/** Starts a broker behind a proxy that allows no upgrade, and records the paths of its requests. */
 export async function start(t: TestContext, options: ClientOptions = {}, settings = {}) {
   const broker = await startBroker(settings);
   const rig = { paths: [] as string[], intercept: (() => false) as Intercept, dropNext: false };
   const proxy = createServer(async (incoming, outgoing) => {
+    if (incoming.headers.upgrade) return void outgoing.writeHead(400).end();
     const body = Buffer.concat(await incoming.toArray());
     rig.paths.push(incoming.url!);
     if (rig.intercept(incoming.url!, body.toString(), outgoing)) return;

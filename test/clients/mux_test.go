@@ -1,0 +1,44 @@
+package clients
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+)
+
+// The connection is cut in turn while a push is on its way, and while a step is.
+func TestACutMultiplexedConnectionLosesAndDoublesNothing(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		if strings.HasSuffix(r.Name(), "/go") {
+			return // it sends plain requests
+		}
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		d.work(2, 2)
+		var want []string
+		for data, cuts := 0, 0; cuts < 4; data++ {
+			assert.Assert(r, data < 900, "the client has opened only %d multiplexed connections", cuts)
+			time.Sleep(20 * time.Millisecond) // a client opens at most one a second
+			cutsPush := cuts%2 == 0
+			d.begin(command{Do: "push", Payloads: []int{data}})
+			if cutsPush {
+				cuts += r.cutUpgraded()
+			}
+			id := d.end().IDs[0]
+			r.next(data).action <- action{Do: "step", To: "out"}
+			if !cutsPush {
+				cuts += r.cutUpgraded()
+			}
+			r.next(data).finish(nil)
+			d.ends(id, "completed", nil)
+			want = append(want, strconv.Itoa(data))
+		}
+		d.do(command{Do: "stop"})
+		assert.DeepEqual(r, r.steal("out", "", 0), want)
+		assert.Equal(r, len(r.steal(queue, "other", 0)), len(want))
+	})
+}
