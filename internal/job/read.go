@@ -112,7 +112,10 @@ func (r *reader) message(p *state.Partition, off queend.Offset) (m segment.Messa
 
 // groups returns the groups that the scope stands for, by name. One that is not registered gets a stand-in.
 func (r *reader) groups() []*state.Group {
-	q := cmp.Or(r.queue, &state.Queue{})
+	q := r.queue
+	if q == nil {
+		q = &state.Queue{}
+	}
 	if r.scope.Group == "" && len(q.Groups) > 0 {
 		active := slices.Collect(q.ActiveGroups)
 		if len(active) == 0 {
@@ -122,8 +125,10 @@ func (r *reader) groups() []*state.Group {
 		return active
 	}
 	name := state.OrQueueMode(r.scope.Group)
-	standIn := &state.Group{Queue: q, Name: name, Seed: state.BeforeAll, Start: state.BeforeAll}
-	return []*state.Group{cmp.Or(q.Groups[name], standIn)}
+	if g := q.Groups[name]; g != nil {
+		return []*state.Group{g}
+	}
+	return []*state.Group{{Queue: q, Name: name, Seed: state.BeforeAll, Start: state.BeforeAll}}
 }
 
 // isUnknown reports whether a group is a stand-in beside registered ones, so that its name may be a mistake.
