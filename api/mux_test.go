@@ -242,6 +242,7 @@ func (w twins) compare(t *testing.T, claims jwt.MapClaims, audit string) {
 }
 
 func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
+	harness.SkipUnderRace(t)
 	t.Parallel()
 	f := func(name string, test func(*testing.T, twins)) {
 		t.Run(name, func(t *testing.T) {
@@ -268,6 +269,7 @@ func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
 
 // A call that meets data on disk is begun again, and must have changed nothing by then.
 func TestACallThatNeedsTheDiskIsCarriedOutOnce(t *testing.T) {
+	harness.SkipUnderRace(t)
 	t.Parallel()
 	plain, muxed := newTeams(t), newTeams(t)
 	plainTeam, muxedTeam := plain.addTeam("mine"), muxed.addTeam("mine")

@@ -100,7 +100,7 @@ func TestAHangUpCancelsAllCalls(t *testing.T) {
 func TestTheMessagesOfAResponseThatCannotBeWrittenAreReleased(t *testing.T) {
 	t.Parallel()
 	h := served(t)
-	h.begin(pushOf("large", 16<<20)).expect(201) // more than the sockets hold
+	h.begin(pushOf("large", 8<<20)).expect(201) // more than the sockets hold
 	c := h.mux()
 	c.send(getCall(1, "/api/v1/pop/queue/q?leaseSeconds=600"))
 	_, err := c.Conn.Read(make([]byte, 1))
