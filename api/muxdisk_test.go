@@ -2,8 +2,7 @@ package api
 
 import (
 	"encoding/json"
-	"errors"
-	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -85,17 +84,16 @@ func withHangingSyncs(t *testing.T, change func(*Config), test func(h *testServe
 	})
 }
 
-func TestCallsTimeOutWhileASyncHangs(t *testing.T) {
-	withHangingSyncs(t, impatient, func(h *testServer, _, _ func()) {
+func TestACallThatTimesOutWhileASyncHangsEndsItsConnectionAndKeepsNoLease(t *testing.T) {
+	withHangingSyncs(t, impatient, func(h *testServer, _, resume func()) {
 		c := h.mux()
-		c.send(pushCall(1, "a"), pushCall(2, "b"))
-		c.expect(1, 503, `"timeout"`)
-		c.expect(2, 503, `"timeout"`)
-		c.send(pushCall(3, "c"))
-		if got, err := c.Await(3); !errors.Is(err, io.EOF) { // the end of the connection releases the client too
-			assert.NilError(t, err)
-			assert.Equal(t, got.Status, 503)
-		}
+		c.send(getCall(1, "/api/v1/pop/queue/q"))
+		c.expect(1, 503, `"timeout"`, `"messages":[]`)
+		c.expectEnd()
+		resume()
+		h.until("the message is released", func() bool {
+			return strings.Contains(h.get("/api/v1/pop/queue/q").body, "stored")
+		})
 	})
 }
 
@@ -108,5 +106,40 @@ func TestALongPollWhoseConnectionEndsWhileASyncHangsKeepsNoLease(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // nothing shows when the broker has read the hang-up
 		resume()
 		h.mux().ask(200, "GET", "/api/v1/pop/queue/q?wait=true&timeout=5000", "", "stored")
+	})
+}
+
+// popAutoAcked is a long poll whose message cannot be released again.
+const popAutoAcked = longPoll + "&autoAck=true"
+
+func (h *testServer) expectStoredAfterAllConnections() {
+	h.t.Helper()
+	h.until("the connections have ended", func() bool { return muxGoroutines() == 0 })
+	h.mux().ask(200, "GET", "/api/v1/pop/queue/q?wait=true&timeout=2000", "", "stored")
+}
+
+func TestALongPollWhoseClientHasLeftBeforeItIsReadTakesNoMessage(t *testing.T) {
+	withHangingSyncs(t, asItIs, func(h *testServer, awaitSync, resume func()) {
+		c := h.mux()
+		c.send(pushCall(1, "a"))
+		awaitSync()
+		c.send(getCall(2, popAutoAcked))
+		c.hangUp()
+		time.Sleep(100 * time.Millisecond) // nothing shows when the hang-up has arrived
+		resume()
+		h.expectStoredAfterAllConnections()
+	})
+}
+
+func TestNoCallIsBegunOnAConnectionThatTheBrokerHasEnded(t *testing.T) {
+	withHangingSyncs(t, impatient, func(h *testServer, awaitSync, resume func()) {
+		c := h.mux()
+		c.send(pushCall(1, "a"))
+		awaitSync()
+		c.send(getCall(2, popAutoAcked))
+		c.expect(1, 503, `"timeout"`)
+		c.expectEnd()
+		resume()
+		h.expectStoredAfterAllConnections()
 	})
 }

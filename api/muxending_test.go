@@ -187,6 +187,11 @@ func TestAConnectionHasAtMost1024OpenCalls(t *testing.T) {
 	assert.Assert(t, got.header.Get("X-Request-Id") != "")
 	h.mux().ask(204, "GET", "/api/v1/pop/queue/q", "")
 
+	// A pop that has taken its message is not refused afterwards.
+	large := strings.Repeat("x", 1<<20)
+	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"large","payload":"`+large+`"}]}`)
+	c.ask(200, "GET", "/api/v1/pop/queue/large?autoAck=true", "", large)
+
 	c.send(cancelCall(1))
 	c.expect(1, 204)
 	for range 2000 { // each takes the place of a call whose response has only just arrived
