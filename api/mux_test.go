@@ -197,7 +197,7 @@ var needsPlainRequest = regexp.MustCompile(
 	`^/api/v1/(mux|raft/.*|status/buffers|analytics/system-metrics)$|^/(status|metrics/prometheus|internal/.*)$`)
 
 // generated matches the ids that differ between two brokers with the same history.
-var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w{16}:`)
+var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w+:`)
 
 // resultOf returns the parts of a response that a call shares with a plain request.
 func resultOf(r response) string {
