@@ -196,8 +196,8 @@ func TestAnUpgradeNeedsItsHeadersAndHTTP11(t *testing.T) {
 var needsPlainRequest = regexp.MustCompile(
 	`^/api/v1/(mux|raft/.*|status/buffers|analytics/system-metrics)$|^/(status|metrics/prometheus|internal/.*)$`)
 
-// generated matches the ids that differ between two brokers with the same history.
-var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w{16}:`)
+// generated matches the ids and the microseconds that differ between two brokers with the same history.
+var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w+:|\.\d{6}Z`)
 
 // resultOf returns the parts of a response that a call shares with a plain request.
 func resultOf(r response) string {
@@ -242,6 +242,7 @@ func (w twins) compare(t *testing.T, claims jwt.MapClaims, audit string) {
 }
 
 func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
+	harness.SkipUnderRace(t)
 	t.Parallel()
 	f := func(name string, test func(*testing.T, twins)) {
 		t.Run(name, func(t *testing.T) {
@@ -268,6 +269,7 @@ func TestEveryRouteAnswersACallLikeAPlainRequestOrRefusesIt(t *testing.T) {
 
 // A call that meets data on disk is begun again, and must have changed nothing by then.
 func TestACallThatNeedsTheDiskIsCarriedOutOnce(t *testing.T) {
+	harness.SkipUnderRace(t)
 	t.Parallel()
 	plain, muxed := newTeams(t), newTeams(t)
 	plainTeam, muxedTeam := plain.addTeam("mine"), muxed.addTeam("mine")

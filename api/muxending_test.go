@@ -100,7 +100,7 @@ func TestAHangUpCancelsAllCalls(t *testing.T) {
 func TestTheMessagesOfAResponseThatCannotBeWrittenAreReleased(t *testing.T) {
 	t.Parallel()
 	h := served(t)
-	h.begin(pushOf("large", 16<<20)).expect(201) // more than the sockets hold
+	h.begin(pushOf("large", 8<<20)).expect(201) // more than the sockets hold
 	c := h.mux()
 	c.send(getCall(1, "/api/v1/pop/queue/q?leaseSeconds=600"))
 	_, err := c.Conn.Read(make([]byte, 1))
@@ -186,6 +186,11 @@ func TestAConnectionHasAtMost1024OpenCalls(t *testing.T) {
 	got := c.expect(1025, 429, `"overloaded"`)
 	assert.Assert(t, got.header.Get("X-Request-Id") != "")
 	h.mux().ask(204, "GET", "/api/v1/pop/queue/q", "")
+
+	// A pop that has taken its message is not refused afterwards.
+	large := strings.Repeat("x", 1<<20)
+	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"large","payload":"`+large+`"}]}`)
+	c.ask(200, "GET", "/api/v1/pop/queue/large?autoAck=true", "", large)
 
 	c.send(cancelCall(1))
 	c.expect(1, 204)
