@@ -30,11 +30,12 @@ type rig struct {
 	direct  *Client
 	proxied *Client
 
-	mu    sync.Mutex
-	lose  string // the next response for a path with this text is lost
-	stall string // requests for a path with this text get no response, and do not reach the broker
-	full  bool   // an ack with the text "large" gets 507
-	paths []string
+	mu       sync.Mutex
+	lose     string // the next response for a path with this text is lost
+	stall    string // requests for a path with this text get no response, and do not reach the broker
+	upgrades bool   // the proxy allows them, and then misses the calls that are multiplexed
+	full     bool   // an ack with the text "large" gets 507
+	paths    []string
 }
 
 // newRig starts a broker with some settings, each as NAME=value.
@@ -48,6 +49,11 @@ func newRig(t *testing.T, env ...string) *rig {
 	forward := httputil.NewSingleHostReverseProxy(target)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.mu.Lock()
+		if req.Header.Get("Upgrade") != "" && !r.upgrades {
+			r.mu.Unlock()
+			http.NotFound(w, req)
+			return
+		}
 		r.paths = append(r.paths, req.URL.Path)
 		lose := r.lose != "" && strings.Contains(req.URL.Path, r.lose)
 		if lose {

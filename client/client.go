@@ -29,6 +29,7 @@ type Client struct {
 	token  string
 	tenant string
 	http   *http.Client
+	muxes  []multiplexer // for each of urls
 	after  func(time.Duration) <-chan time.Time
 
 	attempts  int  // the limit for one call
@@ -65,6 +66,9 @@ type Config struct {
 	// HTTPClient makes the requests, and is not modified. Unless it has a Transport, the
 	// client uses one that keeps up to 1,024 idle connections to each address. A redirect
 	// that would change the method is never followed: it is an [Error] that names the address.
+	//
+	// A busy client sends its calls over one multiplexed connection instead, unless the Transport
+	// is of another type than [http.Transport], and so may want to see each request.
 	HTTPClient *http.Client
 
 	// OnWarning receives each warning of each response, such as that a member of the request
@@ -114,13 +118,14 @@ func Open(config Config) (*Client, error) {
 		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
 		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim, onWarning: config.OnWarning,
 		audit: config.Audit, polls: make(places, maxPolls), lookUps: make(places, maxLookUps),
+		muxes: make([]multiplexer, len(urls.all)),
 	}, nil
 }
 
 // WithTenant returns a client whose requests are made for a tenant, a UUID.
 func (c *Client) WithTenant(tenant string) *Client {
 	other := *c
-	other.tenant = tenant
+	other.tenant, other.muxes = tenant, make([]multiplexer, len(c.muxes))
 	return &other
 }
 
@@ -241,8 +246,8 @@ func post[T any](ctx context.Context, c *Client, repeatable bool, path string, b
 
 // once makes one attempt. wait is the delay after which the broker asks for a retry, or
 // 0 if it does not.
-func (c *Client) once(req *http.Request, path string, sendOnce bool) (reply response, wait time.Duration, err error) {
-	resp, err := c.do(req, sendOnce)
+func (c *Client) once(req *http.Request, path string, way sending) (reply response, wait time.Duration, err error) {
+	resp, err := c.do(req, way)
 	if err != nil {
 		return response{}, 0, err
 	}
@@ -300,7 +305,7 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	if err != nil {
 		return err
 	}
-	resp, err := c.do(req, false)
+	resp, err := c.do(req, sending{})
 	if err != nil {
 		return err
 	}

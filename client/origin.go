@@ -36,6 +36,7 @@ var marks = map[string][]string{
 	"leases":          {"leases"},
 	"locks":           {"results"},
 	"messages":        {"messages", "transactionId", "dlqId"},
+	"mux":             {}, // its only success is the upgrade
 	"partitions":      {"entries"},
 	"pop":             {"messages"},
 	"push":            {anArray},

@@ -65,7 +65,7 @@ func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []b
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req, path, false)
+		reply, wait, err := c.once(req, path, sending{})
 		if neverSent(err) {
 			c.urls.leave(address) // for the next call
 		}
@@ -99,7 +99,9 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req, path, !repeatable && method == http.MethodGet)
+		way := sending{sendOnce: !repeatable && method == http.MethodGet}
+		way.mux = &muxAttempt{client: c, address: address, path: path, body: body}
+		reply, wait, err := c.once(req, path, way)
 		if err == nil {
 			return reply, nil
 		}

@@ -330,7 +330,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	resp, err := c.do(req, false)
+	resp, err := c.do(req, sending{})
 	if err != nil {
 		return Health{}, err
 	}

@@ -34,16 +34,27 @@ func defaultTransport() http.RoundTripper {
 	return sharedTransport()
 }
 
+// sending says how an attempt is sent.
+type sending struct {
+	sendOnce bool        // net/http must not resend a GET on its own
+	mux      *muxAttempt // nil if it must be a plain request
+}
+
 // do sends every request of the client, and passes on the warnings of its response. A redirect that
-// is not followed is an [Error]. With sendOnce, net/http does not resend a GET on its own.
-func (c *Client) do(req *http.Request, sendOnce bool) (*http.Response, error) {
+// is not followed is an [Error].
+func (c *Client) do(req *http.Request, way sending) (*http.Response, error) {
 	caller := *c.http // a copy, because the application may use its client for other requests
 	caller.CheckRedirect = c.checkRedirect
 	if caller.Transport == nil {
 		caller.Transport = defaultTransport()
 	}
-	if sendOnce {
+	stock, isStock := caller.Transport.(*http.Transport)
+	if way.sendOnce {
 		caller.Transport = noResend{caller.Transport}
+	}
+	if isStock && way.mux != nil && caller.Jar == nil {
+		way.mux.upgrader, way.mux.plain = stock, caller.Transport
+		caller.Transport = way.mux
 	}
 	resp, err := caller.Do(req)
 	if err != nil {

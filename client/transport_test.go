@@ -132,7 +132,12 @@ func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
 	const goroutines = 200
 	for _, caller := range []*http.Client{nil, {}} {
 		var arrivals sync.WaitGroup // holds the responses back, so that each round needs all connections
-		c, opened := counting(t, caller, func(w http.ResponseWriter, _ *http.Request) {
+		c, opened := counting(t, caller, func(w http.ResponseWriter, req *http.Request) {
+			if req.Header.Get("Upgrade") != "" {
+				w.Header().Set("Connection", "close")
+				w.WriteHeader(http.StatusBadRequest)
+				return
+			}
 			arrivals.Done()
 			arrivals.Wait()
 			fmt.Fprint(w, `[{"status":"queued"}]`)
@@ -148,7 +153,7 @@ func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
 			}
 			calls.Wait()
 		}
-		assert.Equal(t, opened.Load(), int64(goroutines))
+		assert.Equal(t, opened.Load(), int64(goroutines+1)) // the refused upgrade has one of its own
 	}
 }
 

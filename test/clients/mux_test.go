@@ -2,7 +2,6 @@ package clients
 
 import (
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,9 +11,6 @@ import (
 // The connection is cut in turn while a push is on its way, and while a step is.
 func TestACutMultiplexedConnectionLosesAndDoublesNothing(t *testing.T) {
 	inEveryClient(t, func(r *rig) {
-		if strings.HasSuffix(r.Name(), "/go") {
-			return // it sends plain requests
-		}
 		r.startBroker()
 		d := r.startDriver()
 		d.declareJobs(0, 0)

@@ -75,7 +75,8 @@ func (r *Request) FitsBatch() bool {
 	case c.Is(FastPath):
 		return !c.Is(InMemory)
 	default:
-		return c.Is(Batches) && (c.Audit == Audit{} || r.DeclinesAudit()) && !b.Engine.Rates.Limited()
+		isApplication := c.Audit == Audit{} || r.DeclinesAudit()
+		return c.Is(Batches) && isApplication && !b.Engine.Rates.Limited()
 	}
 }
 

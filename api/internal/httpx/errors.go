@@ -107,7 +107,8 @@ func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Is(Local) 
 // decides by the kind of error, never by its text: anything but a engine.Refusal is logged and
 // becomes a 500 whose message starts with operation (S4 to S6).
 func (r *Request) Classify(err error, operation string) (status int, code, text string) {
-	if r.MustWait = err == engine.ErrMustWait; r.MustWait { // the response is discarded
+	if err == engine.ErrMustWait {
+		r.MustWait = true // the response is discarded
 		return fasthttp.StatusServiceUnavailable, string(engine.CodeRetry), ""
 	}
 	var refused *engine.Refusal

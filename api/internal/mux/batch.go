@@ -41,7 +41,7 @@ type batch struct {
 type pending struct {
 	httpx.Timing
 	id     int
-	undo   func()
+	undo   undo // its run is nil if there is none
 	leased bool // see httpx.Request
 	isLong bool // it has no frame, unless the commit fails
 }
@@ -50,9 +50,6 @@ type pending struct {
 // which sends it in parts once it is durable.
 func (b *batch) try(call *call) (finished bool) {
 	began := b.server.Now()
-	if b.commit != nil && (began-b.began > batchTime.Microseconds() || len(b.frames) >= bufferBytes) {
-		b.end()
-	}
 	r, response := &b.request, &call.Ctx.Response
 	call.Prepare(r, b.server)
 	if r.FindRoute() != nil || !r.FitsBatch() || !b.join(began) {
@@ -67,24 +64,28 @@ func (b *batch) try(call *call) (finished bool) {
 	r.Finish()
 	body := response.Body()
 	isLong := len(body) > partBytes
-	b.pending = append(b.pending, pending{r.Timing(began), call.id, call.Undo, r.Leased, isLong})
 	r.KeepResponse(len(body))
-	if isLong {
-		if call.isHandled = b.end(); call.isHandled {
-			return false
-		}
-	} else {
+	if !isLong {
 		b.frames = appendLast(b.frames, call.id, &response.Header, body)
 		b.memory.Keep(int64(len(b.frames)))
 	}
+	b.pending = append(b.pending, pending{r.Timing(began), call.id, undo{len(b.frames), call.Undo}, r.Leased, isLong})
+	if isLong && b.end() {
+		call.isHandled = true
+		return false
+	}
 	call.reset()
+	if began-b.began > batchTime.Microseconds() || len(b.frames) >= bufferBytes {
+		b.end()
+	}
 	return true
 }
 
 // join begins a batch unless one is open. It returns false on a member of a cluster.
 func (b *batch) join(now int64) bool {
 	if b.commit == nil {
-		if b.broker = b.server.Broker.Load(); b.broker == nil {
+		b.broker = b.server.Broker.Load()
+		if b.broker == nil {
 			return false
 		}
 		b.commit, b.began = b.broker.BeginCommitBatch(), now
@@ -129,21 +130,21 @@ func (b *batch) respond(err error) {
 	if err != nil {
 		b.fail(err)
 	}
-	var undo []func()
+	var undos []undo
 	var leased bool
 	now := b.server.Now()
 	for i := range b.pending {
 		a := &b.pending[i]
 		b.server.ObserveAt(&a.Timing, now)
-		if a.undo != nil && !a.isLong {
-			undo = append(undo, a.undo)
+		if a.undo.run != nil && !a.isLong {
+			undos = append(undos, a.undo)
 		}
 		leased = leased || a.leased
 	}
 	if leased && transport.HungUp(b.out.socket) { // a write would succeed, and so release no message (R11)
 		b.out.abort()
 	}
-	if len(b.frames) > 0 && b.out.add(func(dst []byte) []byte { return append(dst, b.frames...) }, undo...) {
+	if len(b.frames) > 0 && b.out.add(func(dst []byte) []byte { return append(dst, b.frames...) }, undos...) {
 		b.out.flush()
 	}
 	clear(b.pending)
@@ -159,9 +160,9 @@ func (b *batch) fail(err error) {
 	b.frames = b.frames[:0]
 	for i := range b.pending {
 		a := &b.pending[i]
-		if a.undo != nil {
-			go a.undo() // it waits for the log too
-			a.undo = nil
+		if a.undo.run != nil {
+			go a.undo.run() // it waits for the log too
+			a.undo.run = nil
 		}
 		r := httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: b.server, Route: a.Route, RequestID: a.Request}
 		r.Call, r.Query.Args = &httpx.Call{}, r.Ctx.QueryArgs()

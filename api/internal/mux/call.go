@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -57,15 +58,15 @@ func (call *call) serve() {
 	if err != nil { // as on a plain connection, only its end can tell that a response has broken off
 		c.out.abort()
 	}
-	var undo []func()
+	var undos []undo
 	if call.Undo != nil {
-		undo = append(undo, call.Undo)
+		undos = append(undos, undo{math.MaxInt, call.Undo})
 	}
 	var others bool
 	mustFlush := c.out.add(func(dst []byte) []byte {
 		others = c.forget(call.id) // before the client can learn of it
 		return appendLast(dst, call.id, &response.Header, rest)
-	}, undo...)
+	}, undos...)
 	call.reset()
 	if mustFlush {
 		if others {
@@ -101,9 +102,11 @@ func (call *call) sendParts(response *fasthttp.Response) (rest []byte, err error
 	buffer := make([]byte, partBytes)
 	for err == nil {
 		var n int
-		if n, err = response.BodyStream().Read(buffer); errors.Is(err, io.EOF) {
+		n, err = response.BodyStream().Read(buffer)
+		if errors.Is(err, io.EOF) {
 			return buffer[:n], nil
-		} else if err == nil {
+		}
+		if err == nil {
 			err = call.sendPart(buffer[:n])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -145,6 +146,9 @@ func (c *conn) begin(h *head, in *bufio.Reader) error {
 	}
 	call := c.calls.get(c)
 	err := call.read(h, in)
+	if c.out.ended.Load() {
+		err = net.ErrClosed
+	}
 	switch {
 	case err != nil, c.batch.try(call):
 	case c.admit(call):

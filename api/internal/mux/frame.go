@@ -33,7 +33,7 @@ type head struct {
 var (
 	errHead   = errors.New(`a frame must begin with "ID LENGTH METHOD TARGET" or "ID", and a line feed`)
 	errID     = errors.New("the id of a call must be a positive integer")
-	errLength = fmt.Errorf("the length of a body must be from 0 to %d; send a larger one as a plain request", maxBodyBytes)
+	errLength = fmt.Errorf("the length of a body must be from 0 to %d; send more as a plain request", maxBodyBytes)
 	errMethod = errors.New("the method must be GET, POST, PUT or DELETE")
 	errTarget = errors.New("the target must begin with / and consist of visible ASCII characters")
 	errLine   = fmt.Errorf("the first line of a frame may have at most %d bytes", transport.ReadBufferBytes)
@@ -45,7 +45,8 @@ var space = []byte(" ")
 // it into a request to the leader.
 func parseHead(line []byte) (h head, err error) {
 	id, rest, isCall := bytes.Cut(line, space)
-	if h.id, err = fasthttp.ParseUint(id); err != nil || h.id == 0 {
+	h.id, err = fasthttp.ParseUint(id)
+	if err != nil || h.id == 0 {
 		return head{}, errID
 	}
 	if !isCall {
@@ -53,10 +54,12 @@ func parseHead(line []byte) (h head, err error) {
 	}
 	length, rest, _ := bytes.Cut(rest, space)
 	var complete bool
-	if h.method, h.target, complete = bytes.Cut(rest, space); !complete {
+	h.method, h.target, complete = bytes.Cut(rest, space)
+	if !complete {
 		return head{}, errHead
 	}
-	if h.length, err = fasthttp.ParseUint(length); err != nil || h.length > maxBodyBytes {
+	h.length, err = fasthttp.ParseUint(length)
+	if err != nil || h.length > maxBodyBytes {
 		return head{}, errLength
 	}
 	switch string(h.method) {

@@ -2,6 +2,8 @@ package mux
 
 import (
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"queend/api/internal/transport"
 )
@@ -14,6 +16,7 @@ const bufferBytes = 256 << 10
 // sends until nothing is left.
 type writer struct {
 	socket *transport.Conn
+	ended  atomic.Bool // no further call could be answered
 
 	mu       sync.Mutex
 	room     sync.Cond // is signalled when next is taken
@@ -25,16 +28,22 @@ type writer struct {
 // output is the frames of one write.
 type output struct {
 	bytes []byte
-	undo  []func() // run if it fails
+	undo  []undo
+}
+
+// undo is what must run if a frame cannot be written whole.
+type undo struct {
+	end int // of the frame among those that are added or written with it
+	run func()
 }
 
 var outputs = sync.Pool{New: func() any { return new(output) }}
 
 func (w *writer) init(socket *transport.Conn) { w.socket, w.room.L = socket, &w.mu }
 
-// add appends a frame. undo runs if the frame cannot be written. If add returns true, the caller must
-// call flush.
-func (w *writer) add(appendFrame func(dst []byte) []byte, undo ...func()) (mustFlush bool) {
+// add appends frames. The end of an undo counts from the first, and is cut to the last. If add returns true, the caller
+// must call flush.
+func (w *writer) add(appendFrames func(dst []byte) []byte, undos ...undo) (mustFlush bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.next != nil && len(w.next.bytes) >= bufferBytes {
@@ -43,8 +52,11 @@ func (w *writer) add(appendFrame func(dst []byte) []byte, undo ...func()) (mustF
 	if w.next == nil {
 		w.next = outputs.Get().(*output) // the pool holds nothing else
 	}
-	w.next.bytes = appendFrame(w.next.bytes)
-	w.next.undo = append(w.next.undo, undo...)
+	start := len(w.next.bytes)
+	w.next.bytes = appendFrames(w.next.bytes)
+	for _, u := range undos {
+		w.next.undo = append(w.next.undo, undo{start + min(u.end, len(w.next.bytes)-start), u.run})
+	}
 	mustFlush, w.flushing = !w.flushing, true
 	return mustFlush
 }
@@ -56,19 +68,30 @@ func (w *writer) flush() {
 		if out == nil {
 			return
 		}
+		written := 0
 		if err == nil {
-			err = w.socket.Send(out.bytes)
+			written, err = w.write(out.bytes)
 		}
-		if err != nil {
-			w.abort()
-			for _, undo := range out.undo {
-				undo()
+		for _, u := range out.undo {
+			if u.end > written {
+				u.run()
 			}
 		}
 		clear(out.undo)
 		out.bytes, out.undo = out.bytes[:0], out.undo[:0]
 		outputs.Put(out)
 	}
+}
+
+func (w *writer) write(frames []byte) (n int, err error) {
+	err = w.socket.SetWriteDeadline(time.Now().Add(transport.WriteTimeout))
+	if err == nil {
+		n, err = w.socket.Write(frames)
+	}
+	if err != nil {
+		w.abort()
+	}
+	return n, err
 }
 
 // take records the result of the last write, and returns the next output. nil ends the flush.
@@ -82,10 +105,14 @@ func (w *writer) take(result error) (out *output) {
 }
 
 // abort closes the socket at once.
-func (w *writer) abort() { transport.Abort(w.socket.NetConn()) }
+func (w *writer) abort() {
+	w.ended.Store(true)
+	transport.Abort(w.socket.NetConn())
+}
 
 // end closes the sending side, after the frames that have been added.
 func (w *writer) end() {
+	w.ended.Store(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.flushing {

@@ -15,7 +15,7 @@ import (
 type queendRow = row[client.Message, client.JobRef]
 
 func connectQueend(ctx context.Context, addr string) (library[client.Message, client.JobRef], error) {
-	c, err := client.New("http://"+addr, "")
+	c, err := client.Open(client.Config{URLs: []string{"http://" + addr}})
 	onError := func(err error) {
 		if !errors.Is(err, client.ErrDeadLetter) {
 			log.Print(err) // the checks find out whether a job has suffered
