@@ -139,13 +139,14 @@ def _request(queue: QueueRef, acks: list[Ack]) -> None:
     )
     body = f'{{"consumerGroup":{_json.encode(queue.group)},"acknowledgments":[{items}]}}'
     # An ack that is repeated has no second effect, because the first has ended its lease.
-    answers: list[_wire.AckAnswer] = queue.transport.request(
+    acking = queue.transport.request(
         Request("/ack/batch", len(acks), body),
         repeatable=True,
         deadline=_expiry(acks),
         patience=min(acks[0].delivery.lease.patience, queue.transport.timeout),
-        urgent=True,
+        lane="lease",
     )
+    answers: list[_wire.AckAnswer] = _runtime.run(acking)
     _release(acks)
     for ack, answer in zip(acks, answers, strict=True):
         if not answer.get("success") and ack.delivery.stop_reason not in ("lost", "timeout"):

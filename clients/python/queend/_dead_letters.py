@@ -8,6 +8,7 @@ from typing import Any
 from . import _checks, _json, _wire
 from ._messages import NAME_HEADER
 from ._queue import OWN_GROUP, PAGE_SIZE, QueueRef
+from ._runtime import run
 from ._transport import Request, route
 from .errors import Error
 
@@ -56,7 +57,7 @@ class Selection:
         offset = 0
         while older != 0:
             request = Request(route("dlq", **self._filters(), limit=PAGE_SIZE, offset=offset), "totalCount")
-            page = self.queue.transport.request(request, repeatable=True)
+            page = run(self.queue.transport.request(request, repeatable=True))
             total = page["totalCount"]
             place = 0 if older is None else max(total - older, 0)
             rows = page["messages"][place - offset :] if place >= offset else []
@@ -82,17 +83,17 @@ class Selection:
 
     def _replay(self, limit: int) -> Any:
         body = _json.encode({**self._filters(), "onlyGroup": True, "limit": limit})
-        return self.queue.transport.request(Request("/dlq/replay", "replayed", body), repeatable=False)
+        return run(self.queue.transport.request(Request("/dlq/replay", "replayed", body), repeatable=False))
 
     def delete(self) -> int:
         request = Request(route("dlq", **self._filters()), "deleted", method="DELETE")
-        deleted: int = self.queue.transport.request(request, repeatable=False)["deleted"]
+        deleted: int = run(self.queue.transport.request(request, repeatable=False))["deleted"]
         return self._checked(deleted)
 
     def _checked(self, count: int) -> int:
         """Raises NotFound if nothing has matched because the queue does not exist."""
         if count == 0:
-            self.queue.look_up()
+            run(self.queue.look_up())
         return count
 
 

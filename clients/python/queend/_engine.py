@@ -237,7 +237,8 @@ class Engine:
     def _pop(self, count: int, sent: float) -> None:
         settings = self._settings
         request = self._pop_request(count)
-        answer: _wire.PopAnswer = settings.queue.transport.attempt(request, POLL_SECONDS + POP_SLACK_SECONDS)
+        pop = settings.queue.transport.attempt(request, POLL_SECONDS + POP_SLACK_SECONDS, "wait")
+        answer: _wire.PopAnswer = _runtime.run(pop)
         if not answer["messages"]:
             _runtime.sleep(sent + 2 * TICK_SECONDS - time.monotonic())  # a pop that has not waited must not spin
             return

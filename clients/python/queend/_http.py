@@ -1,4 +1,4 @@
-"""One HTTP exchange at a time on connections that are kept open. Nothing else in the package touches a socket."""
+"""The connections of a client: plain ones with one HTTP exchange at a time, and the choice of a multiplexed one."""
 
 import contextlib
 import functools
@@ -6,22 +6,28 @@ import http.client
 import os
 import socket
 import ssl
+import threading
 import time
 import weakref
 from collections import defaultdict, deque
-from collections.abc import Mapping
-from dataclasses import dataclass
+from typing import Literal, NamedTuple
 from urllib.parse import quote, urlsplit
 
-from . import _runtime
-from .errors import OutcomeUnknown, Unavailable
+from . import _mux, _runtime
+from ._mux import IDLE_SECONDS, Exchange, Mux
+from ._responses import Response
+from .errors import Error, OutcomeUnknown, Unavailable
 
 CONNECT_SECONDS = 5
-IDLE_SECONDS = 15  # an older connection is not used again, because a firewall may have forgotten it
+
+# Each lane has a multiplexed connection of its own, so that nothing holds up the requests that keep a lease.
+# - "call", "wait" and "lease" are what a request asks for: an application's call, a long poll, or one of those.
+# - "main" takes all requests of the main thread, which a signal handler may stop at any point while it reads.
+# - "background" takes those of work that has no thread.
+Lane = Literal["call", "wait", "lease", "main", "background"]
 
 
-@dataclass(frozen=True)
-class Address:
+class Address(NamedTuple):
     secure: bool
     host: str
     port: int
@@ -40,31 +46,76 @@ class Address:
         return f"{self.host}:{self.port}"
 
 
-@dataclass(frozen=True)
-class Response:
-    status: int
-    headers: http.client.HTTPMessage
-    content: bytes
+class Way(NamedTuple):
+    """Where a request goes, and with which token."""
+
+    address: Address
+    lane: Lane
+    token: str
+
+
+def lane_of_caller(asked: Lane) -> Lane:
+    if (call := _runtime.current.get()) and not call.has_thread:
+        return "background"
+    return "main" if threading.get_ident() == threading.main_thread().ident else asked
 
 
 class Connections:
-    """The idle connections of one client in one process."""
+    """The connections of one client in one process.
+
+    Its requests raise Unavailable if nothing was sent, and OutcomeUnknown if there is no whole response in time.
+    """
 
     def __init__(self, tls: ssl.SSLContext | None) -> None:
         self._tls = tls
         self._idle: _Idle = defaultdict(deque)
-        weakref.finalize(self, _close, self._idle)
+        self._muxes: _Muxes = {}
+        self._upgrading = threading.Lock()
+        self._main_is_calling = False
+        weakref.finalize(self, _close, self._idle, self._muxes)
 
     def close(self) -> None:
-        _close(self._idle)
+        _close(self._idle, self._muxes)
 
-    def exchange(
-        self, address: Address, method: str, path: str, body: bytes | None, headers: Mapping[str, str], seconds: float
-    ) -> Response:
-        """Raises Unavailable if nothing was sent, and OutcomeUnknown if there is no whole response in time."""
+    async def multiplex(self, way: Way, method: str, path: str, body: bytes | None, seconds: float) -> Response | None:
+        """Returns None if the request must be a plain one."""
+        mux = self._muxes.get(way[:2])
+        body = body or b""
+        if not mux or mux.token != way.token or len(body) > _mux.MAX_BODY_BYTES or len(path) > _mux.MAX_PATH:
+            return None
+        exchange = Exchange(method, path, body, time.monotonic() + seconds)
+        if way.lane == "main":
+            self._call_from_main(mux, exchange)
+        elif mux.has_room():
+            await _call(mux, exchange)
+        response = exchange.outcome
+        if isinstance(response, Error):
+            _runtime.check()
+            raise response
+        if response and response.status == 403 and response.header("x-queen-code") == "not_multiplexed":
+            return None
+        return response
+
+    def _call_from_main(self, mux: Mux, exchange: Exchange) -> None:
+        if self._main_is_calling:  # this is a signal handler
+            return
+        try:
+            self._main_is_calling = True
+            if mux.has_room():
+                mux.call(exchange, lambda: None)
+        except BaseException:  # such as KeyboardInterrupt, which may have come in the middle of a frame
+            mux.end("the call was interrupted")
+            raise
+        finally:
+            self._main_is_calling = False
+
+    def exchange(self, way: Way, method: str, path: str, body: bytes | None, seconds: float) -> Response:
+        """Makes a plain request."""
         _runtime.check()
+        address = way.address
         deadline = time.monotonic() + seconds
-        connection = self._reuse(address) or self._connect(address, min(seconds / 2, CONNECT_SECONDS))
+        reused = self._reuse(address)
+        connection = reused or self._connect(address, min(seconds / 2, CONNECT_SECONDS))
         link = connection.sock
         call = _runtime.current.get() or _runtime.Call()
         call.hang_up = functools.partial(_hang_up, link)
@@ -73,7 +124,7 @@ class Connections:
             _limit(link, deadline)
             # A server that refuses a large body may respond and hang up before it has read all of it.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, address.prefix + path, body, headers)
+                connection.request(method, address.prefix + path, body, _headers(way.token))
             response = _read(connection, link, deadline)
         except BaseException as error:
             connection.close()
@@ -83,11 +134,35 @@ class Connections:
             raise
         finally:
             call.hang_up = None
-        if call.cancelled.is_set():  # the response still counts, because it may hold a lease
+        if call.cancelled:  # the response still counts, because it may hold a lease
             connection.close()
-        elif connection.sock:
+        elif reused and connection.sock:  # a program that seldom makes a request needs no multiplexed connection
+            self._upgrade(connection, way)
+        if connection.sock:
             self._idle[address].append((connection, time.monotonic()))
         return response
+
+    def _upgrade(self, connection: http.client.HTTPConnection, way: Way) -> None:
+        """Turns a connection into the multiplexed one of a lane that needs one. It does not wait for the response."""
+        if not self._upgrading.acquire(blocking=False):
+            return
+        try:
+            if old := self._muxes.get(way[:2]):
+                is_useful = old.token == way.token and not old.retired
+                if is_useful or time.monotonic() < old.reopen_at:
+                    return
+                old.retire()
+            headers = _headers(way.token) | {"Connection": "Upgrade", "Upgrade": "queend-mux"}
+            connection.request("GET", way.address.prefix + "/mux", None, headers)
+            mux = Mux(connection.sock, str(way.address), way.token)
+            connection.sock = None
+            if way.lane == "background":
+                mux.serve()
+            self._muxes[way[:2]] = mux
+        except OSError:  # the next plain request meets the same cause, or does the work
+            connection.close()
+        finally:
+            self._upgrading.release()
 
     def _reuse(self, address: Address) -> http.client.HTTPConnection | None:
         with contextlib.suppress(IndexError):  # none is left
@@ -115,9 +190,42 @@ class Connections:
 
 
 _Idle = defaultdict[Address, deque[tuple[http.client.HTTPConnection, float]]]  # each with the time of its last use
+_Muxes = dict[tuple[Address, Lane], Mux]
 
 
-def _close(idle: _Idle) -> None:
+async def _call(mux: Mux, exchange: Exchange) -> None:
+    call = _runtime.current.get() or _runtime.Call()
+    call.check()
+    call.hang_up = functools.partial(mux.cancel, exchange)
+
+    def on_sent() -> None:
+        if call.cancelled:  # the cancel has come before the call had its id
+            mux.cancel(exchange)
+
+    def begin(wake: _runtime.Wake) -> None:
+        mux.begin(exchange, wake)
+        on_sent()
+
+    try:
+        if call.has_thread:
+            mux.call(exchange, on_sent)
+        else:
+            await _runtime.suspend(begin)
+    finally:
+        call.hang_up = None
+
+
+def _headers(token: str) -> dict[str, str]:
+    headers = {"Content-Type": "application/json", "X-Queen-Audit": "false"}  # an application is no operator
+    if token:
+        headers["Authorization"] = f"Bearer {token}"
+    return headers
+
+
+def _close(idle: _Idle, muxes: _Muxes) -> None:
+    with contextlib.suppress(KeyError):  # none is left
+        while True:
+            muxes.popitem()[1].retire()
     for connections in list(idle.values()):
         with contextlib.suppress(IndexError):  # none is left
             while True:
@@ -133,7 +241,8 @@ def _read(connection: http.client.HTTPConnection, link: socket.socket, deadline:
             parts.append(response.read1(1 << 18))
         if response.length:
             raise http.client.IncompleteRead(b"".join(parts), response.length)
-        return Response(response.status, response.headers, b"".join(parts))
+        headers = [(name.lower(), value) for name, value in response.getheaders()]
+        return Response(response.status, headers, b"".join(parts))
 
 
 def _limit(link: socket.socket, deadline: float) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Literal
 
-from . import _json, _wire
+from . import _json, _runtime, _wire
 from ._messages import NAME_HEADER
 from ._queue import QueueRef
 from ._transport import Request, log, route
@@ -164,11 +164,10 @@ class Lease:
         request = Request(route("lease", self.id, "extend"), "renewed", _json.encode(body))
         try:
             if body["partitionIds"]:
-                self._apply(
-                    self.queue.transport.request(
-                        request, repeatable=True, deadline=deadline, patience=self.patience, urgent=True
-                    )
+                renewal = self.queue.transport.request(
+                    request, repeatable=True, deadline=deadline, patience=self.patience, lane="lease"
                 )
+                self._apply(_runtime.run(renewal))
                 self.expiry = sent + self._seconds
         except Error as error:
             log.warning("a lease could not be renewed: %s", error)

@@ -73,8 +73,8 @@ class Permit:
             self._given_up = True
             held = time.monotonic() < self._expiry
             try:
-                released = self._transport.attempt(self._request(self._release()), self._patience())
-                done = released["results"][0]["released"]
+                release = self._transport.attempt(self._request(self._release()), self._patience(), "lease")
+                done = _runtime.run(release)["results"][0]["released"]
             except (Unavailable, OutcomeUnknown):
                 again |= held  # this attempt may have freed it
                 done = self._apply(self._release())["released"]
@@ -146,8 +146,10 @@ class Permit:
         return Request("/locks", "results", _json.encode({"operations": [{**operation, "name": self.name}]}))
 
     def _apply(self, operation: _wire.LockOperation) -> _wire.LockResult:
-        urgent = operation["op"] == "renew"
-        patience = self._patience() if urgent else None
-        answer = self._transport.request(self._request(operation), repeatable=True, patience=patience, urgent=urgent)
-        result: _wire.LockResult = answer["results"][0]
+        request = self._request(operation)
+        if operation["op"] == "renew":
+            work = self._transport.request(request, repeatable=True, patience=self._patience(), lane="lease")
+        else:
+            work = self._transport.request(request, repeatable=True)
+        result: _wire.LockResult = _runtime.run(work)["results"][0]
         return result

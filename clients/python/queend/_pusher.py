@@ -67,7 +67,7 @@ class Pusher:
         self._transport = transport
         self._lock = threading.RLock()
         self._callers: set[int] = set()  # the threads of the application that are sending
-        self._waiting: dict[str, deque[_Item]] = {}  # by queue; an entry exists while a thread sends for it
+        self._waiting: dict[str, deque[_Item]] = {}  # by queue; an entry exists while somebody sends for it
 
     def push(self, messages: list[Message], *, blocking: bool) -> Future[list[Pushed]]:
         """Pushes messages of one queue.
@@ -83,7 +83,7 @@ class Pusher:
         items = deque((message, call, index) for index, message in enumerate(messages))
         caller = threading.get_ident()
         if blocking and caller in self._callers:  # a signal handler has interrupted a push, and cannot wait for it
-            self._send_own(items, ())
+            _runtime.run(self._send_own(items, ()))
             return call.future
         with self._lock:
             if queue in self._waiting:
@@ -93,16 +93,16 @@ class Pusher:
         try:
             if blocking:
                 self._callers.add(caller)
-                self._send_own(items, waiting)
+                _runtime.run(self._send_own(items, waiting))
         finally:
             self._callers.discard(caller)
             if self._has_more(queue):
-                _runtime.spawn(lambda: self._send_all(queue))
+                _runtime.start(self._send_all(queue), _runtime.background)
         return call.future
 
-    def _send_own(self, items: deque[_Item], waiting: Iterable[_Item]) -> None:
+    async def _send_own(self, items: deque[_Item], waiting: Iterable[_Item]) -> None:
         while items:
-            self._send(_take_batch(items), [items, waiting], uncertain=False)
+            await self._send(_take_batch(items), [items, waiting], uncertain=False)
 
     def _has_more(self, queue: str) -> bool:
         """Reports whether items are waiting. If not, the next push has to find a sender."""
@@ -111,19 +111,19 @@ class Pusher:
                 del self._waiting[queue]
             return queue in self._waiting
 
-    def _send_all(self, queue: str) -> None:
+    async def _send_all(self, queue: str) -> None:
         waiting = self._waiting[queue]
         while self._has_more(queue):
-            self._send(_take_batch(waiting), [waiting], uncertain=False)
+            await self._send(_take_batch(waiting), [waiting], uncertain=False)
 
-    def _send(self, batch: list[_Item], behind: list[Iterable[_Item]], uncertain: bool) -> None:
+    async def _send(self, batch: list[_Item], behind: list[Iterable[_Item]], uncertain: bool) -> None:
         """Halves a batch that is refused as a whole, until it has found the items that are the cause.
 
         behind has the items that wait for the batch. uncertain says that the items may be stored already.
         """
         while batch := [item for item in batch if _admit(item, uncertain)]:
             try:
-                errors = self._request(batch, uncertain)
+                errors = await self._request(batch, uncertain)
             except Exception as error:
                 uncertain |= isinstance(error, OutcomeUnknown)
                 last = last_failure(error)
@@ -131,8 +131,8 @@ class Pusher:
                 too_many = isinstance(last, Overloaded) and last.code == "queue_full"
                 if len(batch) > 1 and (about_items or too_many):
                     first, second = batch[: len(batch) // 2], batch[len(batch) // 2 :]
-                    self._send(first, [second, *behind], uncertain)
-                    self._send(second, behind, uncertain)
+                    await self._send(first, [second, *behind], uncertain)
+                    await self._send(second, behind, uncertain)
                     return
                 if not about_items:
                     with self._lock:
@@ -144,9 +144,9 @@ class Pusher:
                 call.settle(index, failure)
             return
 
-    def _request(self, batch: list[_Item], uncertain: bool) -> list[Exception | None]:
+    async def _request(self, batch: list[_Item], uncertain: bool) -> list[Exception | None]:
         body = '{"items":[' + ",".join(message.encoded for message, _, _ in batch) + "]}"
-        results: list[_wire.PushResult] = self._transport.request(
+        results: list[_wire.PushResult] = await self._transport.request(
             Request("/push", len(batch), body),
             repeatable=True,
             deadline=min(call.deadline for _, call, _ in batch),

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypedDict, TypeVar
 
-from . import _checks, _json, _wire
+from . import _checks, _json, _runtime, _wire
 from ._messages import Timer
 from ._transport import Request, Transport, route
 from .errors import Conflict, NotFound
@@ -92,38 +92,40 @@ class QueueRef:
         _checks.text("the name of a queue", self.name, required=True)
         _checks.text("group", self.group)
 
-    def declare(self, jobs: bool, options: Mapping[str, Any] | None) -> None:
+    async def declare(self, jobs: bool, options: Mapping[str, Any] | None) -> None:
         if not isinstance(jobs, bool):
             raise TypeError(f"jobs must be True or False, not {jobs!r}")
         body: _wire.ConfigureRequest = {"queue": self.name, "mode": "merge", "options": dict(options or {})}
         body["requireKey"] = True
         # The preset would reset the options that an operator has tuned.
-        if (jobs or self.for_jobs) and not self._is_parallel():
+        if (jobs or self.for_jobs) and not await self._is_parallel():
             body["preset"] = "jobs"
-        answer = self.transport.request(Request("/configure", "options", _json.encode(body)), repeatable=True)
+        answer = await self.transport.request(Request("/configure", "options", _json.encode(body)), repeatable=True)
+        await _runtime.own_thread()
         self.transport.warn_and_wait(answer.get("warnings") or [])
 
-    def _is_parallel(self) -> bool:
+    async def _is_parallel(self) -> bool:
         with contextlib.suppress(NotFound):
-            return bool(self.look_up()["options"].get("delivery") == "parallel")
+            return bool((await self.look_up())["options"].get("delivery") == "parallel")
         return False
 
-    def look_up(self) -> Any:
+    async def look_up(self) -> Any:
         """Raises NotFound if the queue does not exist."""
         request = Request(route("resources", "queues", self.name, limit=1), "options")
-        return self.transport.request(request, repeatable=True)
+        return await self.transport.request(request, repeatable=True)
 
-    def apply_timer(self, timer: Timer) -> None:
-        self.transport.request(Request("/timers", "results", f'{{"operations":[{timer.encoded}]}}'), repeatable=True)
+    async def apply_timer(self, timer: Timer) -> None:
+        request = Request("/timers", "results", f'{{"operations":[{timer.encoded}]}}')
+        await self.transport.request(request, repeatable=True)
 
-    def retry_dead_letter(self, id: str) -> None:
+    async def retry_dead_letter(self, id: str) -> None:
         _checks.text("id", id, required=True)
         request = Request(route("dlq", id, "replay"), "replayedAs", '{"onlyGroup":true}')
-        self.transport.request(request, repeatable=False)
+        await self.transport.request(request, repeatable=False)
 
-    def delete_dead_letter(self, id: str) -> None:
+    async def delete_dead_letter(self, id: str) -> None:
         _checks.text("id", id, required=True)
-        self.transport.request(Request(route("dlq", id), "dlqId", method="DELETE"), repeatable=False)
+        await self.transport.request(Request(route("dlq", id), "dlqId", method="DELETE"), repeatable=False)
 
     def pages(self, state: str) -> Iterator[list[JobStatus[Any]]]:
         """Returns the jobs in a state. Each step of the iterator makes one request."""
@@ -135,7 +137,7 @@ class QueueRef:
         after = None
         while True:
             path = route("jobs", self.name, state=state, group=self.group, after=after, limit=PAGE_SIZE)
-            page = self.transport.request(Request(path, "jobs"), repeatable=True)
+            page = _runtime.run(self.transport.request(Request(path, "jobs"), repeatable=True))
             yield [status_of(job) for job in page["jobs"]]
             if not (after := page.get("next")):
                 return
@@ -152,28 +154,28 @@ class JobRef:
         _checks.text("id", self.id, required=True)
         _checks.text("partition", self.partition, empty=True)
 
-    def status(self, history: bool = False) -> JobStatus[Any]:
-        return status_of(self._look_up(history="true" if history else None))
+    async def status(self, history: bool = False) -> JobStatus[Any]:
+        return status_of(await self._look_up(history="true" if history else None))
 
-    def cancel(self) -> JobStatus[Any]:
-        return self._change("cancel", repeatable=True)
+    async def cancel(self) -> JobStatus[Any]:
+        return await self._change("cancel", repeatable=True)
 
-    def retry(self) -> JobStatus[Any]:
+    async def retry(self) -> JobStatus[Any]:
         """It is not repeated, because the job may have run and failed again meanwhile."""
-        return self._change("retry", repeatable=False)
+        return await self._change("retry", repeatable=False)
 
-    def delete(self) -> None:
-        job = self._look_up()
+    async def delete(self) -> None:
+        job = await self._look_up()
         if "deadLetterId" not in job:
             raise Conflict(f"job {self.id!r} is {job['state']}, and has no dead letter to delete", code="conflict")
-        self.queue.delete_dead_letter(job["deadLetterId"])
+        await self.queue.delete_dead_letter(job["deadLetterId"])
 
-    def _look_up(self, **query: object) -> _wire.Job:
-        job: _wire.Job = self.queue.transport.request(Request(self.route(**query), "state"), repeatable=True)
+    async def _look_up(self, **query: object) -> _wire.Job:
+        job: _wire.Job = await self.queue.transport.request(Request(self.route(**query), "state"), repeatable=True)
         return job
 
-    def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
-        job = self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)
+    async def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
+        job = await self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)
         return status_of(job)
 
     def route(self, *action: str, **query: object) -> str:
@@ -181,9 +183,9 @@ class JobRef:
         return route("jobs", queue.name, self.id, *action, partition=self.partition or None, group=queue.group, **query)
 
 
-def find_jobs(transport: Transport, id: str) -> FoundJobs:
+async def find_jobs(transport: Transport, id: str) -> FoundJobs:
     _checks.text("id", id, required=True)
-    found: _wire.FoundJobs = transport.request(Request(route("jobs", id=id), "jobs"), repeatable=True)
+    found: _wire.FoundJobs = await transport.request(Request(route("jobs", id=id), "jobs"), repeatable=True)
     return FoundJobs([status_of(job) for job in found["jobs"]], found.get("partial", False))
 
 

@@ -1,10 +1,10 @@
 """Reads responses, and tells those of the broker from those of a proxy, which say nothing about the request."""
 
 import re
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 from . import _json
-from ._http import Response
 from .errors import (
     Conflict,
     Error,
@@ -37,6 +37,15 @@ SMALL_BYTES = 16 << 10  # a proxy's 413 for a request up to this size is a passi
 Shape = str | int
 
 
+class Response(NamedTuple):
+    status: int
+    headers: Sequence[tuple[str, str]]  # with the names in lower case
+    content: bytes
+
+    def header(self, name: str) -> str | None:
+        return next((value for key, value in self.headers if key == name), None)
+
+
 def read(response: Response, shape: Shape, method: str, path: str, sent_bytes: int) -> Any:
     """Returns the JSON of a success, and raises the error of anything else."""
     if response.status == 204 and shape == "messages":
@@ -47,9 +56,9 @@ def read(response: Response, shape: Shape, method: str, path: str, sent_bytes: i
         body = None
     if response.status < 300 and _has_shape(body, shape):
         return body
-    retry_after = response.headers.get("Retry-After", "")
+    retry_after = response.header("retry-after") or ""
     seconds = int(retry_after) if re.fullmatch("[0-9]{1,9}", retry_after) else 0
-    if response.status >= 400 and (code := response.headers.get("X-Queen-Code")) is not None:
+    if response.status >= 400 and (code := response.header("x-queen-code")) is not None:
         said = body if isinstance(body, dict) else {"error": code}
         raise _failure(response.status, said, f"{method} /api/v1{path.partition('?')[0]}", seconds)
     kind: type[Error] = Overloaded if response.status == 429 else OutcomeUnknown

@@ -1,7 +1,8 @@
 """Waits for the results of any number of jobs, on a bounded number of connections.
 
 The broker responds to a wait for several jobs only when all have ended, so a slow job would hold back the result of a
-quick one. The first waits therefore get a long poll each, and one thread looks up all the others in rounds.
+quick one. The first waits therefore get a long poll each, and one thread looks up all the others in rounds. The limit
+is higher for the long polls that need no connection of their own.
 """
 
 import functools
@@ -11,7 +12,7 @@ import time
 from collections import defaultdict
 from concurrent.futures import Future
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NoReturn
 
 from . import _checks, _json, _runtime, _wire
 from ._queue import POLL_SECONDS, UNFINISHED, JobRef, QueueRef, status_of
@@ -19,6 +20,7 @@ from ._transport import MIN_ATTEMPT_SECONDS, Request, route
 from .errors import NotCompleted, NotFound, OutcomeUnknown, Refused, ResultTimeout, Unavailable
 
 MAX_LONG_POLLS = 32
+MAX_MULTIPLEXED = 256  # this leaves room for other calls on their connection
 MAX_IDS = 1000  # the broker's limit for one look-up
 ROUND_SECONDS = 0.1  # the shortest pause between two rounds
 LOOK_UP_SECONDS = 5  # for one attempt
@@ -28,7 +30,10 @@ LOOK_UP_SECONDS = 5  # for one attempt
 class _Wait:
     job: JobRef
     deadline: float
-    future: Future[Any]
+    future: Future[_wire.Job]
+
+    def end(self, found: _wire.Job) -> None:
+        _runtime.settle(self.future, lambda: found)
 
     def fail(self, error: BaseException) -> None:
         _runtime.settle(self.future, functools.partial(_raise, error))
@@ -37,23 +42,27 @@ class _Wait:
 class Results:
     def __init__(self) -> None:
         self._lock = threading.Lock()
+        self._multiplexed = threading.Semaphore(MAX_MULTIPLEXED)
         self._long_polls = threading.Semaphore(MAX_LONG_POLLS)
         self._waits: list[_Wait] = []  # those without a long poll; a thread makes rounds while there are any
 
-    def wait(self, job: JobRef, timeout: float | None) -> Future[Any]:
-        """Returns the future of a job's result. The wait goes on while the broker is unreachable."""
+    async def wait(self, job: JobRef, timeout: float | None) -> _wire.Job:
+        """Returns a job when it has ended. The wait goes on while the broker is unreachable."""
         _checks.wait("timeout", timeout)
         deadline = time.monotonic() + (math.inf if timeout is None else timeout)
-        if self._long_polls.acquire(blocking=False):
-            polling = _runtime.spawn(lambda: _long_poll(job, deadline))
-            polling.add_done_callback(lambda _: self._long_polls.release())
-            return polling
+        for places, poll in ((self._multiplexed, _poll_multiplexed), (self._long_polls, _long_poll)):
+            if places.acquire(blocking=False):
+                try:
+                    if found := await poll(job, deadline):
+                        return found
+                finally:
+                    places.release()
         wait = _Wait(job, deadline, Future())
         with self._lock:
             self._waits.append(wait)
             if len(self._waits) == 1:
                 _runtime.spawn(self._make_rounds)
-        return wait.future
+        return await _runtime.join(wait.future)
 
     def _make_rounds(self) -> None:
         while True:
@@ -78,11 +87,12 @@ def _look_up(queue: QueueRef, waits: list[_Wait]) -> None:
     left = min(wait.deadline for wait in waits) - time.monotonic()
     failure = None
     try:
-        jobs = queue.transport.attempt(request, min(max(left, MIN_ATTEMPT_SECONDS), LOOK_UP_SECONDS))["jobs"]
+        seconds = min(max(left, MIN_ATTEMPT_SECONDS), LOOK_UP_SECONDS)
+        jobs = _runtime.run(queue.transport.attempt(request, seconds, "wait"))["jobs"]
         for wait, job in zip(waits, jobs, strict=True):
             # A job is incomplete if the response had no room for its result, which the next round brings.
             if job.get("state") not in UNFINISHED and not job.get("incomplete"):
-                _runtime.settle(wait.future, functools.partial(_result, wait.job, job))
+                wait.end(job)
     except (Unavailable, OutcomeUnknown) as error:
         failure = error
     except Exception as error:
@@ -98,31 +108,56 @@ def _look_up(queue: QueueRef, waits: list[_Wait]) -> None:
             wait.fail(_timeout(wait.job, failure))
 
 
-def _long_poll(job: JobRef, deadline: float) -> Any:
+async def _poll(job: JobRef, deadline: float, plain: bool) -> _wire.Job | None:
     transport = job.queue.transport
+    left = max(deadline - time.monotonic(), 0.001)
+    share = max(left / 4, MIN_ATTEMPT_SECONDS)  # so that a silent address leaves time for another
+    seconds = min(left, share, POLL_SECONDS)
+    request = Request(job.route(wait="true", timeout=math.ceil(seconds * 1000)), "state")
+    seconds += min(share, transport.timeout, LOOK_UP_SECONDS)
+    found: _wire.Job | None = await transport.attempt(request, seconds, "wait", plain=plain)
+    return found
+
+
+async def _poll_multiplexed(job: JobRef, deadline: float) -> _wire.Job | None:
+    """Returns None when it would need a connection or a pause, for which there are fewer places."""
+    while True:
+        sent = time.monotonic()
+        failure = None
+        try:
+            found = await _poll(job, deadline, plain=False)
+            if found is None or found["state"] not in UNFINISHED:
+                return found
+        except (Unavailable, OutcomeUnknown) as error:
+            failure = error
+        if time.monotonic() >= deadline:
+            raise _timeout(job, failure)
+        _runtime.check()
+        if failure or time.monotonic() < sent + ROUND_SECONDS:
+            return None
+
+
+async def _long_poll(job: JobRef, deadline: float) -> _wire.Job | None:
     failures = 0
     while True:
         sent = time.monotonic()
-        left = max(deadline - sent, 0.001)
-        share = max(left / 4, MIN_ATTEMPT_SECONDS)  # so that a silent address leaves time for another
-        seconds = min(left, share, POLL_SECONDS)
-        request = Request(job.route(wait="true", timeout=math.ceil(seconds * 1000)), "state")
         failure = None
         try:
-            found = transport.attempt(request, seconds + min(share, transport.timeout, LOOK_UP_SECONDS))
-            if found["state"] not in UNFINISHED:
-                return _result(job, found)
-            _runtime.sleep(min(sent + ROUND_SECONDS, deadline) - time.monotonic())  # in case it has not waited
+            found = await _poll(job, deadline, plain=True)
+            if found and found["state"] not in UNFINISHED:
+                return found
+            await _runtime.pause(min(sent + ROUND_SECONDS, deadline) - time.monotonic())  # in case it has not waited
             failures = 0
         except (Unavailable, OutcomeUnknown) as error:
             failure = error
-            _runtime.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
+            await _runtime.pause(min(job.queue.transport.pause(failures, error), deadline - time.monotonic()))
             failures += 1
         if time.monotonic() >= deadline:
             raise _timeout(job, failure)
 
 
-def _result(job: JobRef, found: _wire.Job) -> Any:
+def result_of(job: JobRef, found: _wire.Job) -> Any:
+    """Returns the result of a job that has ended. It runs in the caller's thread, as a type may have code."""
     if "state" not in found:
         raise NotFound(f"job {job.id!r} is not known", 404, "not_found")
     status = status_of(found)
@@ -140,5 +175,5 @@ def _timeout(job: JobRef, cause: Exception | None) -> ResultTimeout:
     return error
 
 
-def _raise(error: BaseException) -> None:
+def _raise(error: BaseException) -> NoReturn:
     raise error

@@ -1,8 +1,13 @@
-"""The threads that work in the background.
+"""The threads that work in the background, and the ways to run the protocol.
 
-The protocol is written once, as blocking code. Client runs it in the caller's thread, and AsyncClient awaits it from a
-pool. No event loop is involved, so it also works where threads are greenlets. All threads are daemons, and the modules
-threading and queue are looked up late, because gevent may patch them after this import.
+The protocol is written once, as coroutines that need no event loop. They await only each other and this module.
+
+- run runs one in the caller's thread, where each wait blocks. Client does that.
+- start runs one without a thread of its own: it begins in the caller's, and the thread that reads a response takes it
+  further. Before it may block, it awaits own_thread, which moves it to a pool. AsyncClient awaits its future.
+
+So it also works where threads are greenlets. All threads are daemons, and the modules threading and queue are looked up
+late, because gevent may patch them after this import.
 """
 
 import asyncio
@@ -12,13 +17,18 @@ import os
 import queue
 import threading
 import time
-from collections.abc import Callable
+import types
+import weakref
+from collections import deque
+from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import CancelledError, Future, InvalidStateError
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 T = TypeVar("T")
+Work = Coroutine[Any, Any, T]
+Wake = Callable[[], object]
 
-MAX_CALLS = 64  # the calls of an application that are under way at once; others wait their turn
+MAX_CALLS = 64  # the calls of an application that have a thread or a connection at once; others wait their turn
 IDLE_SECONDS = 10  # a thread of a pool ends after this long without work
 
 
@@ -37,23 +47,33 @@ class PerProcess(Generic[T]):
 
 
 class Call:
-    """A function that runs in the background. Cancelling its future ends its pauses and its request."""
+    """Work that runs in the background. Cancelling its future ends its pauses and its request."""
+
+    cancelled = False
+    has_thread = True  # so it may block
+    hang_up: Wake | None = None  # ends the pause or the request that is under way
+    waited = 0.0  # the seconds that it has waited for a thread
 
     def __init__(self) -> None:
-        self.cancelled = threading.Event()
-        self.hang_up: Callable[[], None] | None = None  # ends the request that is under way
-        self.waited = 0.0  # the seconds that it has waited for a thread
         self._pid = os.getpid()
 
-    def cancel(self) -> None:
-        self.cancelled.set()
-        if hang_up := self.hang_up:
+    def on_done(self, future: Future[Any]) -> None:
+        """Is called when its future is done."""
+        if future.cancelled():
+            self.cancelled = True
+            if hang_up := self.hang_up:
+                hang_up()
+
+    def on_cancel(self, hang_up: Wake) -> None:
+        """Sets hang_up, and calls it if the cancel has come already."""
+        self.hang_up = hang_up
+        if self.cancelled:
             hang_up()
 
     def check(self) -> None:
         """Raises CancelledError after a cancel."""
         halt_if_inherited(self._pid)
-        if self.cancelled.is_set():
+        if self.cancelled:
             raise CancelledError
 
 
@@ -81,7 +101,9 @@ def check() -> None:
 
 def sleep(seconds: float) -> None:
     if call := current.get():
-        call.cancelled.wait(seconds)
+        cancelled = threading.Event()
+        call.on_cancel(cancelled.set)
+        cancelled.wait(seconds)
         call.check()
     else:
         time.sleep(max(seconds, 0))
@@ -120,21 +142,28 @@ class Pool:
             current.set(call)
             return function()
 
-        future.add_done_callback(lambda done: call.cancel() if done.cancelled() else None)
+        future.add_done_callback(call.on_done)
+        try:
+            self.execute(lambda: contextvars.Context().run(settle, future, run))
+        except RuntimeError:
+            future.cancel()
+            raise
+        return future
+
+    def execute(self, function: Callable[[], None]) -> None:
+        """Raises RuntimeError if the process has too many threads. function may then still run later."""
         with self._lock:
             self._unfinished += 1
             grows = self._threads < min(self._unfinished, self._limit)
             self._threads += grows
-        self._inbox.put(lambda: contextvars.Context().run(settle, future, run))
+        self._inbox.put(function)
         if grows:
             try:
                 threading.Thread(target=self._serve, name="queend", daemon=True).start()
-            except RuntimeError:  # the process has too many threads
-                future.cancel()
+            except RuntimeError:
                 with self._lock:
                     self._threads -= 1
                 raise
-        return future
 
     def _serve(self) -> None:
         while True:
@@ -150,13 +179,90 @@ class Pool:
                     self._unfinished -= 1
 
 
-_background = PerProcess(lambda: Pool(float("inf")))
+background = PerProcess(lambda: Pool(float("inf")))
 _calls = PerProcess(lambda: Pool(MAX_CALLS))
 
 
 def spawn(function: Callable[[], T]) -> Future[T]:
     """Runs function at once, in another thread."""
-    return _background.get().submit(function)
+    return background.get().submit(function)
+
+
+def run(work: Work[T]) -> T:
+    """Runs work in this thread, where it blocks and never suspends."""
+    if (call := current.get()) and not call.has_thread:  # a signal handler has interrupted that call
+        return contextvars.Context().run(lambda: run(work))
+    try:
+        work.send(None)
+    except StopIteration as end:
+        value: T = end.value
+        return value
+    raise AssertionError("the work has awaited something that needs an event loop")
+
+
+class _Started(Call, Generic[T]):
+    has_thread = False
+
+    def __init__(self, work: Work[T], pool: PerProcess[Pool], future: Future[T]) -> None:
+        super().__init__()
+        self._work = work
+        self._pool = pool
+        self._future = future
+
+    def resume(self) -> None:
+        """Runs the work up to its next wait."""
+        with contextlib.suppress(InvalidStateError):  # it is cancelled
+            try:
+                contextvars.Context().run(self._step)(self.resume)
+            except StopIteration as end:
+                self._future.set_result(end.value)
+            except BaseException as error:
+                self._future.set_exception(error)
+            else:
+                return
+        del self._future  # which refers to this
+
+    def _step(self) -> Any:
+        current.set(self)
+        return self._work.send(None)
+
+    def move(self, wake: Wake) -> None:
+        def resume() -> None:
+            if self.has_thread:
+                wake()
+
+        self.has_thread = True
+        try:
+            self._pool.get().execute(resume)
+        except RuntimeError:
+            self.has_thread = False
+            raise
+
+
+def start(work: Work[T], pool: PerProcess[Pool] = _calls, future: Future[T] | None = None) -> Future[T]:
+    """Runs work as a Call that takes a thread of pool only if it must block. This call does not wait."""
+    future = future or Future()
+    call = _Started(work, pool, future)
+    future.add_done_callback(call.on_done)
+    call.resume()
+    return future
+
+
+@types.coroutine
+def suspend(begin: Callable[[Wake], object]) -> Generator[Any, None, None]:
+    """Suspends a Call that has no thread. begin gets a function that resumes it, in the thread that calls that."""
+    yield begin
+
+
+async def own_thread() -> None:
+    """Lets the work block from here on, and run code of the application, such as the handlers of a logger."""
+    if isinstance(call := current.get(), _Started) and not call.has_thread:
+        await suspend(call.move)
+
+
+async def pause(seconds: float) -> None:
+    await own_thread()
+    sleep(seconds)
 
 
 def block(future: Future[T]) -> T:
@@ -166,6 +272,65 @@ def block(future: Future[T]) -> T:
         future.cancel()  # after a KeyboardInterrupt
 
 
-async def wait(function: Callable[[], T]) -> T:
-    """Runs a blocking function for a task, and cancels it with the task."""
-    return await asyncio.wrap_future(_calls.get().submit(function))
+async def join(future: Future[T]) -> T:
+    """Waits for a future within work, and cancels it with the work."""
+    if call := current.get():
+        call.on_cancel(future.cancel)
+        if not call.has_thread:
+            await suspend(lambda wake: future.add_done_callback(lambda _: wake()))
+    return block(future)
+
+
+class _Mailbox:
+    """Wakes the tasks of one event loop from other threads, with one system call for as many as are due."""
+
+    def __init__(self) -> None:
+        self._due: deque[asyncio.Future[None]] = deque()
+        self._is_scheduled = False
+
+    def post(self, waiter: asyncio.Future[None]) -> None:
+        if waiter.done():
+            return
+        self._due.append(waiter)
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            with contextlib.suppress(RuntimeError):  # the application has closed its loop
+                waiter.get_loop().call_soon_threadsafe(self._deliver)
+
+    def _deliver(self) -> None:
+        self._is_scheduled = False
+        while self._due:
+            if not (waiter := self._due.popleft()).done():
+                waiter.set_result(None)
+
+
+_mailboxes: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Mailbox] = weakref.WeakKeyDictionary()
+
+
+async def watch(future: Future[T]) -> T:
+    """Waits for a future in a task. The future goes on if the task is cancelled."""
+    loop = asyncio.get_running_loop()
+    mailbox = _mailboxes.get(loop) or _mailboxes.setdefault(loop, _Mailbox())
+    waiter: asyncio.Future[None] = loop.create_future()
+    future.add_done_callback(lambda _: mailbox.post(waiter))
+    await waiter
+    return future.result()
+
+
+async def follow(future: Future[T]) -> T:
+    """Waits for a future in a task, and cancels it with the task."""
+    try:
+        return await watch(future)
+    except BaseException:
+        future.cancel()
+        raise
+
+
+def wait(work: Work[T], pool: PerProcess[Pool] = _calls) -> Work[T]:
+    """Runs work for a task."""
+    return follow(start(work, pool))
+
+
+def wait_in_thread(function: Callable[[], T]) -> Work[T]:
+    """Runs a blocking function for a task."""
+    return follow(_calls.get().submit(function))

@@ -1,6 +1,6 @@
 """The requests of a handler: its progress, its log and its atomic step.
 
-Those of one job run one after another, in a pool, and go on even if the handler does not wait for them.
+Those of one job run one after another, in the background, and go on even if the handler does not wait for them.
 """
 
 import asyncio
@@ -35,7 +35,8 @@ def report(delivery: Delivery, progress: str) -> Future[None]:
         if delivery.closed:
             return _ended(delivery)
         delivery.progress = progress
-        return _in_turn(delivery, lambda: _report(delivery))
+        turn = _Turn(delivery)
+    return turn.start(lambda: _report(delivery))
 
 
 def add_line(delivery: Delivery, value: object) -> None:
@@ -48,10 +49,13 @@ def add_line(delivery: Delivery, value: object) -> None:
         if delivery.closed or delivery.log_bytes > MAX_LOG_BYTES:
             return
         delivery.log_bytes += len(encoded) + LINE_OVERHEAD
-        if delivery.lines is None:
-            delivery.lines = []
-            _in_turn(delivery, lambda: _store_lines(delivery))
-        delivery.lines.append(encoded.decode(errors="ignore"))
+        line = encoded.decode(errors="ignore")
+        if delivery.lines is not None:
+            delivery.lines.append(line)
+            return
+        delivery.lines = [line]
+        turn = _Turn(delivery)
+    turn.start(lambda: _store_lines(delivery))
 
 
 def start(delivery: Delivery, result: object, transaction: Transaction) -> Future[None]:
@@ -64,8 +68,9 @@ def start(delivery: Delivery, result: object, transaction: Transaction) -> Futur
             raise RuntimeError(f"job {delivery.id!r} is already completed, or may be")
         delivery.ending = True
         delivery.refusal_caught = None
-        delivery.step = _in_turn(delivery, lambda: _take(delivery, encoded, transaction))
-        return delivery.step
+        turn = _Turn(delivery)
+        delivery.step = turn.future
+    return turn.start(lambda: _take(delivery, encoded, transaction))
 
 
 def final_ack(ack: Ack) -> Ack | None:
@@ -84,37 +89,37 @@ def final_ack(ack: Ack) -> Ack | None:
     return _acker.after_error(delivery, error) if ack.item["status"] == "completed" and not handled else ack
 
 
-async def outcome(call: Future[None]) -> None:
-    """Waits for a call on the handler's loop. The call goes on if the handler is cancelled."""
-    waiting = asyncio.wrap_future(call)
-    waiting.add_done_callback(lambda done: done.exception())  # or else asyncio logs the error of a cancelled wait
-    await asyncio.wait([waiting])
-    call.result()
-
-
 async def step_outcome(delivery: Delivery, step: Future[None]) -> None:
     """A task that ends with the step's error has not caught it, and the handler may never look at that task."""
     try:
-        await outcome(step)
+        await _runtime.watch(step)
     except Refused:
         if task := asyncio.current_task():
             delivery.refusal_caught = lambda: not (task.done() and (task.cancelled() or task.exception()))
         raise
 
 
-def _in_turn(delivery: Delivery, function: Callable[[], None]) -> Future[None]:
-    future: Future[None] = Future()
-    previous = delivery.last_call
-    delivery.last_call = future
+class _Turn:
+    """A place in the order of a job's calls. It is taken under the lock of the lease, and started without it."""
 
-    def submit(_: object = None) -> None:
-        _pool.get().submit(lambda: _runtime.settle(future, function))
+    def __init__(self, delivery: Delivery) -> None:
+        self.future: Future[None] = Future()
+        self._previous = delivery.last_call
+        delivery.last_call = self.future
 
-    if previous:
-        previous.add_done_callback(submit)
-    else:
-        submit()
-    return future
+    def start(self, function: Callable[[], _runtime.Work[None]]) -> Future[None]:
+        return _runtime.start(self._run(function), _pool, self.future)
+
+    async def _run(self, function: Callable[[], _runtime.Work[None]]) -> None:
+        if self._previous and not self._previous.done():
+            with contextlib.suppress(Exception):  # its own caller gets that
+                await _runtime.join(self._previous)
+            await _runtime.own_thread()  # or else each call of a long line would run within the one before it
+        try:
+            await function()
+        except Exception:
+            await _runtime.own_thread()  # the ack that waits for this call may log its error
+            raise
 
 
 def _ended(delivery: Delivery) -> Future[None]:
@@ -126,32 +131,33 @@ def _ended(delivery: Delivery) -> Future[None]:
     return future
 
 
-def _report(delivery: Delivery) -> None:
+async def _report(delivery: Delivery) -> None:
     lease = delivery.lease
     if not lease.holds(delivery):
         return _ended(delivery).result()
     with lease.lock:
         progress = delivery.progress
         delivery.progress = None
-    if progress is not None and _store(delivery, progress)["cancelled"]:
+    if progress is not None and (await _store(delivery, progress))["cancelled"]:
         delivery.stop("cancelled")
     if delivery.stop_reason == "cancelled":
         raise Stopped(f"job {delivery.id!r} is cancelled")
 
 
-def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
+async def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
     lease = delivery.lease
     members: _wire.ProgressRequest = {"leaseId": lease.id, "partition": delivery.message["partition"]}
     body = _json.with_member(_json.encode(members), "progress", progress)
     request = Request(route("jobs", lease.queue.name, delivery.transaction_id, "progress"), "cancelled", body)
     try:
-        stored: _wire.ProgressStored = lease.queue.transport.request(request, repeatable=True, urgent=True)
+        stored: _wire.ProgressStored = await lease.queue.transport.request(request, repeatable=True, lane="lease")
     except Conflict as error:
+        await _runtime.own_thread()
         raise delivery.lose(str(error)) from error
     return stored
 
 
-def _store_lines(delivery: Delivery) -> None:
+async def _store_lines(delivery: Delivery) -> None:
     """Does not repeat its request after a lost response, which could store the lines twice."""
     lease = delivery.lease
     with lease.lock:
@@ -164,16 +170,18 @@ def _store_lines(delivery: Delivery) -> None:
     deadline = min(time.monotonic() + LOG_SECONDS, lease.limit - 1)  # the ack must come within maxRunSeconds
     transport = lease.queue.transport
     try:
-        answer: _wire.LogStored = transport.request(request, repeatable=False, deadline=deadline, urgent=True)
+        answer: _wire.LogStored = await transport.request(request, repeatable=False, deadline=deadline, lane="lease")
     except Conflict:  # the lease has ended, which its renewal reports
         _end_log(delivery)
     except Error as error:
+        await _runtime.own_thread()
         log.warning("lines of the log of job %r are left out: %s", delivery.id, error)
     else:
         if answer["cancelled"]:
             delivery.stop("cancelled")
         if answer["stored"] < len(lines):
             _end_log(delivery)
+            await _runtime.own_thread()
             log.warning("lines of the log of job %r are left out: the broker has no room for them", delivery.id)
 
 
@@ -183,30 +191,31 @@ def _end_log(delivery: Delivery) -> None:
         delivery.log_bytes = math.inf
 
 
-def _take(delivery: Delivery, result: str | Exception | None, transaction: Transaction) -> None:
+async def _take(delivery: Delivery, result: str | Exception | None, transaction: Transaction) -> None:
     members = {"type": "ack", "consumerGroup": delivery.lease.queue.group, **delivery.ack("completed")}
     ack = _json.encode(members)
     try:
         if isinstance(result, str):
             try:
-                _commit(delivery, _json.with_member(ack, "result", result), transaction)
+                await _commit(delivery, _json.with_member(ack, "result", result), transaction)
                 result = None
             except Refused as error:
                 if error.status not in (400, 413):
                     raise
                 result = error  # the result is the cause if the step commits without it
-                _commit(delivery, ack, transaction)
+                await _commit(delivery, ack, transaction)
         else:
-            _commit(delivery, ack, transaction)
+            await _commit(delivery, ack, transaction)
     except (Refused, Unavailable, Stopped):
         delivery.ending = False  # nothing has changed, so the handler may try another step
         raise
     delivery.lease.release(delivery)
     if result:
+        await _runtime.own_thread()
         _acker.leave_out_result(delivery, result)
 
 
-def _commit(delivery: Delivery, ack: str, transaction: Transaction) -> None:
+async def _commit(delivery: Delivery, ack: str, transaction: Transaction) -> None:
     """Repeats the transaction after a lost response. It cannot commit twice, as it ends the lease that it needs."""
     lease = delivery.lease
     transport = lease.queue.transport
@@ -214,34 +223,34 @@ def _commit(delivery: Delivery, ack: str, transaction: Transaction) -> None:
     uncertain = False
     for failures in itertools.count():
         try:
-            with transaction.request(ack) as request:
-                answer: _wire.TxnAnswer = transport.attempt(request, lease.patience)
+            answer = await transaction.send(ack, lambda request: transport.attempt(request, lease.patience, "lease"))
             break
         except Error as error:
             uncertain |= isinstance(error, OutcomeUnknown)
             if isinstance(error, StorageFull) and not uncertain:
-                _wait_for_room(delivery, error)
+                await _wait_for_room(delivery, error)
                 deadline = lease.expiry
             elif not isinstance(error, Refused) and time.monotonic() < deadline:
-                _runtime.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
+                await _runtime.pause(min(transport.pause(failures, error), deadline - time.monotonic()))
             elif uncertain:
                 raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {error}") from error
             else:
                 raise
-    if answer["success"] or (uncertain and _has_committed(delivery, deadline)):
+    if answer["success"] or (uncertain and await _has_committed(delivery, deadline)):
         return
     refusal = transaction.refusal(answer, acks=1)
     if refusal.code != "rejected_ack":
         raise refusal
     if uncertain:
         raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {refusal}")
+    await _runtime.own_thread()
     raise delivery.lose(str(refusal))
 
 
-def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
+async def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
     delivery.ending = False  # so that a renewal reports a lost lease
     try:
-        _runtime.sleep(ROOM_SECONDS)
+        await _runtime.pause(ROOM_SECONDS)
     finally:
         delivery.ending = True
     if delivery.lease.draining():
@@ -250,11 +259,11 @@ def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
         raise error
 
 
-def _has_committed(delivery: Delivery, expiry: float) -> bool:
+async def _has_committed(delivery: Delivery, expiry: float) -> bool:
     """Until the lease expires, nobody else can have completed the job."""
     queue = dataclasses.replace(delivery.lease.queue, group=delivery.lease.queue.group or OWN_GROUP)
     with contextlib.suppress(Error):
-        status = JobRef(queue, delivery.transaction_id, delivery.message["partition"]).status()
+        status = await JobRef(queue, delivery.transaction_id, delivery.message["partition"]).status()
         ours = status.attempts in (None, delivery.message["deliveryAttempt"])
         return status.state == "completed" and ours and time.monotonic() < expiry
     return False

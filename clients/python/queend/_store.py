@@ -26,28 +26,29 @@ class Namespace:
     def __post_init__(self) -> None:
         _checks.text("namespace", self.name, required=True)
 
-    def get(self, key: str) -> Entry | None:
-        result = self._apply({"op": "get", "key": key})
+    async def get(self, key: str) -> Entry | None:
+        result = await self._apply({"op": "get", "key": key})
         return Entry(result["value"], result["version"]) if result["found"] else None
 
-    def put(self, key: str, value: Any, ttl: float | None, expect: int | None) -> int:
-        result = self._apply(_expiring({"op": "put", "key": key, "value": value}, ttl), expect)
+    async def put(self, key: str, value: Any, ttl: float | None, expect: int | None) -> int:
+        result = await self._apply(_expiring({"op": "put", "key": key, "value": value}, ttl), expect)
         return _applied(key, result)["version"]
 
-    def delete(self, key: str, expect: int | None) -> bool:
-        result = self._apply({"op": "delete", "key": key}, expect)
+    async def delete(self, key: str, expect: int | None) -> bool:
+        result = await self._apply({"op": "delete", "key": key}, expect)
         return (result if expect is None else _applied(key, result))["applied"]
 
-    def increment(self, key: str, delta: Any, ttl: float | None) -> Any:
-        result = self._apply(_expiring({"op": "incr", "key": key, "delta": delta}, ttl))
+    async def increment(self, key: str, delta: Any, ttl: float | None) -> Any:
+        result = await self._apply(_expiring({"op": "incr", "key": key, "delta": delta}, ttl))
         return _applied(key, result)["value"]
 
-    def _apply(self, operation: _wire.KvOperation, expect: int | None = None) -> _wire.KvResult:
+    async def _apply(self, operation: _wire.KvOperation, expect: int | None = None) -> _wire.KvResult:
         operation["ns"] = self.name
         if expect is not None:
             operation["expect"] = expect
         request = Request("/kv", "results", f'{{"operations":[{encode(operation)}]}}')
-        result: _wire.KvResult = self.transport.request(request, repeatable=operation["op"] == "get")["results"][0]
+        answer = await self.transport.request(request, repeatable=operation["op"] == "get")
+        result: _wire.KvResult = answer["results"][0]
         return result
 
 

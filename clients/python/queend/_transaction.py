@@ -1,10 +1,10 @@
 """The pushes, key operations and timers that commit together, with the ack of a job or without one."""
 
 import contextlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar
 
-from . import _json, _store, _wire
+from . import _json, _runtime, _store, _wire
 from ._messages import Message, Timer
 from ._permit import Guard, Permit
 from ._transport import Request, Transport
@@ -29,21 +29,20 @@ class Transaction:
         self._timers = [timer.encoded for timer in _all(timers, Timer, "timers takes a list of queue.timer(...)")]
         self._kv: list[Permit | str] = [each.permit if isinstance(each, Guard) else _store.encode(each) for each in kv]
 
-    def commit(self, transport: Transport) -> None:
+    async def commit(self, transport: Transport) -> None:
         """Commits it without an ack. Nothing then keeps it from committing twice, so it is not repeated."""
         if self._items or self._kv or self._timers:
-            with self.request(None) as request:
-                answer = transport.request(request, repeatable=False)
+            answer = await self.send(None, lambda request: transport.request(request, repeatable=False))
             if not answer["success"]:
                 raise self.refusal(answer, acks=0)
 
-    @contextlib.contextmanager
-    def request(self, ack: str | None) -> Iterator[Request]:
+    async def send(self, ack: str | None, how: Callable[[Request], Awaitable[_wire.TxnAnswer]]) -> _wire.TxnAnswer:
         """Keeps the locks of its guards from being renewed while the request is under way."""
         with contextlib.ExitStack() as stack:
             for permit in sorted({each for each in self._kv if isinstance(each, Permit)}, key=id):
+                await _runtime.own_thread()
                 stack.enter_context(permit.steady)
-            yield Request("/transaction", "transactionId", self._encode(ack))
+            return await how(Request("/transaction", "transactionId", self._encode(ack)))
 
     def _encode(self, ack: str | None) -> str:
         operations = [ack] if ack else []

@@ -7,17 +7,18 @@ import itertools
 import logging
 import os
 import random
+import re
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
-from typing import Any
-from urllib.parse import quote, urlencode
+from typing import Any, NamedTuple
+from urllib.parse import quote
 
 from . import _checks, _responses, _runtime
-from ._http import Address, Connections
+from ._http import Address, Connections, Lane, Way, lane_of_caller
+from ._responses import Response
 from .errors import Conflict, Error, NotFound, OutcomeUnknown, Overloaded, Refused, Unavailable
 
 DEFAULT_URL = "http://127.0.0.1:6632"
@@ -26,10 +27,10 @@ MAX_RETRY_AFTER_SECONDS = 30  # a proxy's page for maintenance may ask for hours
 MAX_WARNINGS = 100  # that are remembered, so that they are shown once
 
 log = logging.getLogger("queend")
+_is_safe = re.compile(r"[\w.~-]*", re.ASCII).fullmatch
 
 
-@dataclass(frozen=True)
-class Request:
+class Request(NamedTuple):
     path: str
     shape: _responses.Shape
     body: str | None = None
@@ -67,14 +68,14 @@ class Transport:
     def close(self) -> None:
         self._connections.get().close()
 
-    def request(
+    async def request(
         self,
         request: Request,
         *,
         repeatable: bool,
         deadline: float | None = None,
         patience: float | None = None,
-        urgent: bool = False,
+        lane: Lane = "call",
         final_code: str | None = None,
         uncertain: bool = False,
         withdrawn: Callable[[], bool] = lambda: False,
@@ -83,20 +84,19 @@ class Transport:
 
         It tries until time.monotonic reaches deadline. After an attempt that may have had an effect, it goes on only
         if the request is repeatable. patience limits the seconds of one attempt, so that a silent address leaves time
-        for another. An urgent request keeps a lease or a lock, so it does not wait for its turn. A failure with
-        final_code is not retried, and neither is a request that is withdrawn. uncertain says that an earlier request
-        may have had the effect of this one.
+        for another. A failure with final_code is not retried, and neither is a request that is withdrawn. uncertain
+        says that an earlier request may have had the effect of this one.
         """
         if deadline is None:
             deadline = self._deadline()
         if patience is None:
             patience = self.timeout / 2 if repeatable else self.timeout
         writes = request.body is not None or request.method is not None
-        attempt = self.attempt if urgent else self._attempt_in_turn
         untrusted = 0
         for failures in itertools.count():
             try:
-                return attempt(request, min(patience, max(deadline - time.monotonic(), MIN_ATTEMPT_SECONDS)))
+                seconds = min(patience, max(deadline - time.monotonic(), MIN_ATTEMPT_SECONDS))
+                return await self.attempt(request, seconds, lane)
             except (Unavailable, OutcomeUnknown) as error:
                 failure = error
             except Refused as error:
@@ -110,7 +110,7 @@ class Transport:
                 break
             if uncertain and not repeatable:
                 break
-            _runtime.sleep(min(self.pause(failures, failure), left))
+            await _runtime.pause(min(self.pause(failures, failure), left))
             if withdrawn():
                 break
         if uncertain == isinstance(failure, OutcomeUnknown):
@@ -131,54 +131,63 @@ class Transport:
         backoff = min(0.05 * 2.0**rounds, 2) * random.uniform(0.5, 1)
         return min(error.retry_after, MAX_RETRY_AFTER_SECONDS) + backoff
 
-    def _attempt_in_turn(self, request: Request, seconds: float) -> Any:
-        """Bounds the connections, however many threads call."""
-        began = time.monotonic()
-        turns = self._turns.get()
-        if not turns.acquire(timeout=seconds):
-            raise Unavailable(f"all {_runtime.MAX_CALLS} connections are busy")
-        try:
-            return self.attempt(request, _rest(seconds, began))
-        finally:
-            turns.release()
+    async def attempt(self, request: Request, seconds: float, lane: Lane, *, plain: bool = True) -> Any:
+        """Makes one attempt. If the address fails, the next attempt goes to the next one.
 
-    def attempt(self, request: Request, seconds: float) -> Any:
-        """Makes one attempt. If the address fails, the next attempt goes to the next one."""
+        Without plain, it returns None rather than take a thread or a connection for itself.
+        """
         began = time.monotonic()
-        headers = self._headers(seconds)
+        token = _checked(os.environ.get("QUEEND_TOKEN", "")) if self._token is None else self._token
+        if callable(token):
+            if not plain:
+                return None
+            token = await _ask(token, seconds)
         body = None if request.body is None else request.body.encode()
         method = request.method or ("GET" if body is None else "POST")
         addresses = self._addresses()
         index = self._current
+        way = Way(addresses[index % len(addresses)], lane_of_caller(lane), token)
+        connections = self._connections.get()
+        is_sent = True
         try:
-            response = self._connections.get().exchange(
-                addresses[index % len(addresses)], method, request.path, body, headers, _rest(seconds, began)
-            )
-            self._warn_once(response.headers.get_all("X-Queen-Warning", ()))
+            response = await connections.multiplex(way, method, request.path, body, _rest(seconds, began))
+            if response is None:
+                if not plain:
+                    return None
+                await _runtime.own_thread()
+                is_sent = False
+                with self._turn(lane, _rest(seconds, began)):
+                    is_sent = True
+                    response = connections.exchange(way, method, request.path, body, _rest(seconds, began))
+            if response.headers:
+                await self._warn_once(response)
             return _responses.read(response, request.shape, method, request.path, len(body or b""))
         except (Unavailable, OutcomeUnknown) as error:
-            if self._current == index and not isinstance(error, Overloaded):
+            if is_sent and self._current == index and not isinstance(error, Overloaded):
                 self._current = (index + 1) % len(addresses)
             raise
 
-    def _headers(self, seconds: float) -> dict[str, str]:
-        token = _checked(os.environ.get("QUEEND_TOKEN", "")) if self._token is None else self._token
+    @contextlib.contextmanager
+    def _turn(self, lane: Lane, seconds: float) -> Iterator[None]:
+        """Bounds the plain connections, however many threads call. The users of the other lanes have their limits."""
+        if lane != "call":
+            yield
+            return
+        turns = self._turns.get()
+        if not turns.acquire(timeout=seconds):
+            raise Unavailable(f"all {_runtime.MAX_CALLS} connections are busy")
         try:
-            if callable(token):
-                token = _checked(_runtime.spawn(token).result(seconds))
-        except Exception as error:
-            raise Unavailable(f"the token function has failed: {error!r}") from error
-        headers = {"Content-Type": "application/json", "X-Queen-Audit": "false"}  # an application is no operator
-        if token:
-            headers["Authorization"] = f"Bearer {token}"
-        return headers
+            yield
+        finally:
+            turns.release()
 
-    def _warn_once(self, warnings: Iterable[str]) -> None:
-        for warning in warnings:
-            if warning not in self._warned:
+    async def _warn_once(self, response: Response) -> None:
+        for name, warning in response.headers:
+            if name == "x-queen-warning" and warning not in self._warned:
                 if len(self._warned) >= MAX_WARNINGS:
                     self._warned.clear()
                 self._warned.add(warning)
+                await _runtime.own_thread()
                 self._warn(warning)
 
     def warn_and_wait(self, warnings: Iterable[str]) -> None:
@@ -193,6 +202,14 @@ class Transport:
             return _runtime.spawn(functools.partial(_report, self._on_warning, warning))
         log.warning("the broker warns: %s", warning)
         return None
+
+
+async def _ask(token: Callable[[], str], seconds: float) -> str:
+    await _runtime.own_thread()
+    try:
+        return _checked(_runtime.spawn(token).result(seconds))
+    except Exception as error:
+        raise Unavailable(f"the token function has failed: {error!r}") from error
 
 
 def _report(on_warning: Callable[[str], object], warning: str) -> None:
@@ -213,9 +230,13 @@ def last_failure(error: BaseException) -> BaseException:
 
 def route(*segments: str, **query: object) -> str:
     """Returns a path below /api/v1, with those parameters that are not None."""
-    path = "".join("/" + quote(segment, safe="") for segment in segments)
-    parameters = urlencode({name: value for name, value in query.items() if value is not None})
-    return f"{path}?{parameters}" if parameters else path
+    path = "/" + "/".join(map(_escape, segments))
+    parameters = [f"{name}={_escape(str(value))}" for name, value in query.items() if value is not None]
+    return f"{path}?{'&'.join(parameters)}" if parameters else path
+
+
+def _escape(text: str) -> str:
+    return text if _is_safe(text) else quote(text, safe="")
 
 
 @functools.lru_cache

@@ -1,4 +1,4 @@
-"""The client for asyncio. Each method awaits a thread, so a client may be used from any event loop."""
+"""The client for asyncio. Other threads read its responses, so a client may be used from any event loop."""
 
 import asyncio
 import contextlib
@@ -13,7 +13,8 @@ from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
 from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
-from ._runtime import spawn, wait
+from ._results import result_of
+from ._runtime import background, follow, spawn, wait, wait_in_thread, watch
 from ._session import Session
 from ._store import Entry, Namespace
 from ._transaction import Transaction
@@ -56,17 +57,16 @@ class AsyncClient:
     async def transaction(
         self, *, push: Iterable[Message] = (), kv: Iterable[KvOperation] = (), timers: Iterable[Timer] = ()
     ) -> None:
-        transaction = Transaction(push, kv, timers)
-        await wait(lambda: transaction.commit(self._transport))
+        await wait(Transaction(push, kv, timers).commit(self._transport))
 
     async def find_jobs(self, id: str) -> FoundJobs:
-        return await wait(lambda: find_jobs(self._transport, id))
+        return await wait(find_jobs(self._transport, id))
 
     def keys(self, namespace: str) -> "AsyncKeys":
         return AsyncKeys(Namespace(self._transport, namespace))
 
     async def lock(self, name: str, *, ttl: float) -> "AsyncLock":
-        return AsyncLock(await wait(Permit(self._transport, name, ttl).acquire))
+        return AsyncLock(await wait_in_thread(Permit(self._transport, name, ttl).acquire))
 
     async def close(self) -> None:
         self._transport.close()
@@ -88,7 +88,7 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         self._session = session
 
     async def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
-        await wait(lambda: self._queue.declare(jobs, options))
+        await wait(self._queue.declare(jobs, options))
 
     async def push(self, data: P, **options: "Unpack[PushOptions]") -> "AsyncJobHandle[R]":
         return (await self._push([self.message(data, **options)], Any))[0]
@@ -97,7 +97,7 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         return await self._push(self._messages(items), Any)
 
     async def _push(self, messages: list[Message], result_type: Any) -> "list[AsyncJobHandle[R]]":
-        pushed = await asyncio.wrap_future(self._session.pusher.get().push(messages, blocking=False))
+        pushed = await follow(self._session.pusher.get().push(messages, blocking=False))
         return [
             AsyncJobHandle(JobRef(self._queue, message.id, partition, result_type), self._session, duplicate)
             for message, (partition, duplicate) in zip(messages, pushed, strict=True)
@@ -115,16 +115,16 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         return _flatten(Selection(self._queue, partition, error_contains).pages())
 
     async def retry_dead_letter(self, id: str) -> None:
-        await wait(lambda: self._queue.retry_dead_letter(id))
+        await wait(self._queue.retry_dead_letter(id))
 
     async def delete_dead_letter(self, id: str) -> None:
-        await wait(lambda: self._queue.delete_dead_letter(id))
+        await wait(self._queue.delete_dead_letter(id))
 
     async def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
-        return await wait(Selection(self._queue, partition, error_contains).retry)
+        return await wait_in_thread(Selection(self._queue, partition, error_contains).retry)
 
     async def delete_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
-        return await wait(Selection(self._queue, partition, error_contains).delete)
+        return await wait_in_thread(Selection(self._queue, partition, error_contains).delete)
 
     async def schedule(
         self,
@@ -136,11 +136,11 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         **options: "Unpack[PushOptions]",
     ) -> None:
         timer = self.timer(key, data, cron=cron, time_zone=time_zone, **options)
-        await wait(lambda: self._queue.apply_timer(timer))
+        await wait(self._queue.apply_timer(timer))
 
     async def unschedule(self, key: str) -> None:
         timer = self.timer_cancellation(key)
-        await wait(lambda: self._queue.apply_timer(timer))
+        await wait(self._queue.apply_timer(timer))
 
     @overload
     def task(self, function: Callable[A, T]) -> AsyncTask[A, T]: ...
@@ -187,20 +187,21 @@ class AsyncJobHandle(Generic[R]):
         self._session = session
 
     async def status(self, *, history: bool = False) -> JobStatus[Any]:
-        return await wait(lambda: self._job.status(history))
+        return await wait(self._job.status(history))
 
     async def result(self, timeout: float | None = None) -> R:
-        result: R = await asyncio.wrap_future(self._session.results.get().wait(self._job, timeout))
+        found = await wait(self._session.results.get().wait(self._job, timeout), background)
+        result: R = result_of(self._job, found)
         return result
 
     async def cancel(self) -> JobStatus[Any]:
-        return await wait(self._job.cancel)
+        return await wait(self._job.cancel())
 
     async def retry(self) -> JobStatus[Any]:
-        return await wait(self._job.retry)
+        return await wait(self._job.retry())
 
     async def delete(self) -> None:
-        await wait(self._job.delete)
+        await wait(self._job.delete())
 
 
 class AsyncKeys:
@@ -210,16 +211,16 @@ class AsyncKeys:
         self._namespace = namespace
 
     async def get(self, key: str) -> Entry | None:
-        return await wait(lambda: self._namespace.get(key))
+        return await wait(self._namespace.get(key))
 
     async def put(self, key: str, value: object, *, ttl: float | None = None, expect: int | None = None) -> int:
-        return await wait(lambda: self._namespace.put(key, value, ttl, expect))
+        return await wait(self._namespace.put(key, value, ttl, expect))
 
     async def delete(self, key: str, *, expect: int | None = None) -> bool:
-        return await wait(lambda: self._namespace.delete(key, expect))
+        return await wait(self._namespace.delete(key, expect))
 
     async def increment(self, key: str, delta: float | Decimal = 1, *, ttl: float | None = None) -> Any:
-        return await wait(lambda: self._namespace.increment(key, delta, ttl))
+        return await wait(self._namespace.increment(key, delta, ttl))
 
 
 class AsyncLock:
@@ -242,10 +243,10 @@ class AsyncLock:
         return self._permit.guard()
 
     async def renew(self) -> None:
-        await wait(self._permit.renew)
+        await wait_in_thread(self._permit.renew)
 
     async def release(self) -> None:
-        await wait(self._permit.release)
+        await wait_in_thread(self._permit.release)
 
     async def __aenter__(self) -> "AsyncLock":
         loop = asyncio.get_running_loop()
@@ -255,7 +256,7 @@ class AsyncLock:
                 loop.call_soon_threadsafe(self._interrupt)
 
         try:
-            await wait(lambda: self._permit.enter(on_loss))
+            await wait_in_thread(lambda: self._permit.enter(on_loss))
         except asyncio.CancelledError:  # no block follows, so nothing else would end the renewals
             spawn(self._permit.release)
             raise
@@ -273,10 +274,10 @@ class AsyncLock:
         if self._interrupted:
             also_from_outside = getattr(task, "uncancel", int)() > 0  # Python 3.10 does not count cancellations
             failed &= also_from_outside or kind is not asyncio.CancelledError
-        await asyncio.shield(asyncio.wrap_future(spawn(lambda: self._permit.exit(failed))))
+        await watch(spawn(lambda: self._permit.exit(failed)))
 
 
 async def _flatten(pages: Iterator[list[T]]) -> AsyncIterator[T]:
-    while (page := await wait(lambda: next(pages, None))) is not None:
+    while (page := await wait_in_thread(lambda: next(pages, None))) is not None:
         for item in page:
             yield item

@@ -12,7 +12,8 @@ from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
 from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
-from ._runtime import block
+from ._results import result_of
+from ._runtime import block, run
 from ._session import Session
 from ._store import Entry, Namespace
 from ._transaction import Transaction
@@ -64,11 +65,11 @@ class Client:
         self, *, push: Iterable[Message] = (), kv: Iterable[KvOperation] = (), timers: Iterable[Timer] = ()
     ) -> None:
         """Pushes messages, changes keys and sets timers, all or none. It is not repeated after a lost response."""
-        Transaction(push, kv, timers).commit(self._transport)
+        run(Transaction(push, kv, timers).commit(self._transport))
 
     def find_jobs(self, id: str) -> FoundJobs:
         """Looks for the id of a job in all queues that the token may read."""
-        return find_jobs(self._transport, id)
+        return run(find_jobs(self._transport, id))
 
     def keys(self, namespace: str) -> "Keys":
         return Keys(Namespace(self._transport, namespace))
@@ -99,7 +100,7 @@ class Queue(Builder[P], Generic[P, R]):
 
     def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
         """Creates the queue or changes the options that are given. jobs adds the preset, unless it is parallel."""
-        self._queue.declare(jobs, options)
+        run(self._queue.declare(jobs, options))
 
     def push(self, data: P, **options: "Unpack[PushOptions]") -> "JobHandle[R]":
         """Stores a message durably. PushOptions describes the options."""
@@ -130,10 +131,10 @@ class Queue(Builder[P], Generic[P, R]):
 
     def retry_dead_letter(self, id: str) -> None:
         """Delivers a dead letter again, to its own group and with new retries."""
-        self._queue.retry_dead_letter(id)
+        run(self._queue.retry_dead_letter(id))
 
     def delete_dead_letter(self, id: str) -> None:
-        self._queue.delete_dead_letter(id)
+        run(self._queue.delete_dead_letter(id))
 
     def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
         """Retries all that match, and returns their number."""
@@ -153,11 +154,11 @@ class Queue(Builder[P], Generic[P, R]):
         **options: "Unpack[PushOptions]",
     ) -> None:
         """Sets a timer. The method timer describes the parameters."""
-        self._queue.apply_timer(self.timer(key, data, cron=cron, time_zone=time_zone, **options))
+        run(self._queue.apply_timer(self.timer(key, data, cron=cron, time_zone=time_zone, **options)))
 
     def unschedule(self, key: str) -> None:
         """Cancels a timer, if it exists."""
-        self._queue.apply_timer(self.timer_cancellation(key))
+        run(self._queue.apply_timer(self.timer_cancellation(key)))
 
     @overload
     def task(self, function: Callable[A, T]) -> Task[A, T]: ...
@@ -238,24 +239,24 @@ class JobHandle(Generic[R]):
 
     def status(self, *, history: bool = False) -> JobStatus[Any]:
         """history adds the last attempts, with their errors and logs."""
-        return self._job.status(history)
+        return run(self._job.status(history))
 
     def result(self, timeout: float | None = None) -> R:
         """Waits for the result, also across a restart of the broker. Raises NotCompleted or ResultTimeout."""
-        result: R = block(self._session.results.get().wait(self._job, timeout))
+        result: R = result_of(self._job, run(self._session.results.get().wait(self._job, timeout)))
         return result
 
     def cancel(self) -> JobStatus[Any]:
         """Ends a waiting job, or tells the handler of a running one to stop. Without a group, it does so for all."""
-        return self._job.cancel()
+        return run(self._job.cancel())
 
     def retry(self) -> JobStatus[Any]:
         """Makes a scheduled or retrying job due now, or gives a failed one new retries. Otherwise raises Conflict."""
-        return self._job.retry()
+        return run(self._job.retry())
 
     def delete(self) -> None:
         """Removes the dead letter of a failed job. Raises Conflict if it has none."""
-        self._job.delete()
+        run(self._job.delete())
 
 
 class Keys:
@@ -268,19 +269,19 @@ class Keys:
         self._namespace = namespace
 
     def get(self, key: str) -> Entry | None:
-        return self._namespace.get(key)
+        return run(self._namespace.get(key))
 
     def put(self, key: str, value: object, *, ttl: float | None = None, expect: int | None = None) -> int:
         """Returns the new version."""
-        return self._namespace.put(key, value, ttl, expect)
+        return run(self._namespace.put(key, value, ttl, expect))
 
     def delete(self, key: str, *, expect: int | None = None) -> bool:
         """Returns whether the key existed."""
-        return self._namespace.delete(key, expect)
+        return run(self._namespace.delete(key, expect))
 
     def increment(self, key: str, delta: float | Decimal = 1, *, ttl: float | None = None) -> Any:
         """Returns the sum. A counter keeps the lifetime that it was created with."""
-        return self._namespace.increment(key, delta, ttl)
+        return run(self._namespace.increment(key, delta, ttl))
 
 
 class Lock:

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Coroutine, Iterable
 from typing import Any, Generic, TypeVar
 
-from . import _json, _step, _wire
+from . import _json, _runtime, _step, _wire
 from ._lease import Delivery, StopReason
 from ._messages import Message, Timer
 from ._transaction import Transaction
@@ -99,7 +99,7 @@ class AsyncJob(_Job[P], Generic[P, R]):
 
     def progress(self, value: object) -> Coroutine[Any, Any, None]:
         """Starts at once, so that the calls for a job keep their order even if the handler does not await them."""
-        return _step.outcome(_step.report(self._delivery, _json.encode(value)))
+        return _runtime.watch(_step.report(self._delivery, _json.encode(value)))
 
     def complete(
         self,

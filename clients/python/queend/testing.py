@@ -53,7 +53,7 @@ class Broker:
         """Moves the broker's clock forward, and returns when the timers that are then due have fired."""
         _checks.seconds("seconds", seconds)
         body = _json.encode({"advanceMs": math.ceil(seconds * 1000)})
-        self._transport.request(Request("/test/clock", "now", body), repeatable=False)
+        _runtime.run(self._transport.request(Request("/test/clock", "now", body), repeatable=False))
 
     def drain(self, *workers: Worker | AsyncWorker, timeout: float = 30) -> None:
         """Runs workers until their queues have no job that runs or could start now, or raises TimeoutError.
@@ -65,7 +65,7 @@ class Broker:
     async def drain_async(self, *workers: Worker | AsyncWorker, timeout: float = 30) -> None:
         """Works like drain, but an AsyncWorker runs on the caller's event loop."""
         loop = asyncio.get_running_loop()
-        await _runtime.wait(lambda: self._drain(workers, timeout, loop))
+        await _runtime.wait_in_thread(lambda: self._drain(workers, timeout, loop))
 
     def _drain(
         self, workers: tuple[Worker | AsyncWorker, ...], timeout: float, loop: asyncio.AbstractEventLoop | None
@@ -81,7 +81,7 @@ class Broker:
         grace = 0.0
         try:
             while not any(run.done() for run in runs):
-                answer = self._transport.request(request, repeatable=True)
+                answer = _runtime.run(self._transport.request(request, repeatable=True))
                 if answer["empty"]:
                     grace = max(deadline - time.monotonic(), 0)  # a handler may go on after its step
                     break
