@@ -1,5 +1,6 @@
 """The connections of a client: plain ones with one HTTP exchange at a time, and the choice of a multiplexed one."""
 
+import asyncio
 import contextlib
 import functools
 import http.client
@@ -14,17 +15,16 @@ from typing import Literal, NamedTuple
 from urllib.parse import quote, urlsplit
 
 from . import _mux, _runtime
-from ._mux import IDLE_SECONDS, Exchange, Mux
+from ._mux import IDLE_SECONDS, BackgroundMux, Exchange, LoopMux, MainThreadMux, Mux, ThreadsMux
 from ._responses import Response
 from .errors import Error, OutcomeUnknown, Unavailable
 
 CONNECT_SECONDS = 5
 
-# Each lane has a multiplexed connection of its own, so that nothing holds up the requests that keep a lease.
-# - "call", "wait" and "lease" are what a request asks for: an application's call, a long poll, or one of those.
-# - "main" takes all requests of the main thread, which a signal handler may stop at any point while it reads.
-# - "background" takes those of work that has no thread.
-Lane = Literal["call", "wait", "lease", "main", "background"]
+# Each lane has a multiplexed connection of its own, so that nothing holds up the requests that keep a lease or a lock.
+# A request asks for "lease" if it is one of those, for "wait" if it is a long poll, and otherwise for "call". It gets
+# one of the others if its caller needs another kind of Mux.
+Lane = Literal["call", "wait", "lease", "main", "background", "loop"]
 
 
 class Address(NamedTuple):
@@ -52,12 +52,7 @@ class Way(NamedTuple):
     address: Address
     lane: Lane
     token: str
-
-
-def lane_of_caller(asked: Lane) -> Lane:
-    if (call := _runtime.current.get()) and not call.has_thread:
-        return "background"
-    return "main" if threading.get_ident() == threading.main_thread().ident else asked
+    loop: asyncio.AbstractEventLoop | None = None  # of the lane "loop"
 
 
 class Connections:
@@ -71,11 +66,21 @@ class Connections:
         self._idle: _Idle = defaultdict(deque)
         self._muxes: _Muxes = {}
         self._upgrading = threading.Lock()
-        self._main_is_calling = False
         weakref.finalize(self, _close, self._idle, self._muxes)
 
     def close(self) -> None:
         _close(self._idle, self._muxes)
+
+    def way(self, address: Address, lane: Lane, token: str) -> Way:
+        """Chooses the lane of the caller. One event loop at a time has a connection that it reads itself."""
+        call = _runtime.current.get()
+        if not call or call.has_thread:
+            return Way(address, "main" if threading.get_ident() == threading.main_thread().ident else lane, token)
+        mux = self._muxes.get((address, "loop"))
+        is_taken = isinstance(mux, LoopMux) and mux.loop is not call.loop and not mux.retired
+        if call.loop and not is_taken:
+            return Way(address, "loop", token, call.loop)
+        return Way(address, "background", token)
 
     async def multiplex(self, way: Way, method: str, path: str, body: bytes | None, seconds: float) -> Response | None:
         """Returns None if the request must be a plain one."""
@@ -84,10 +89,7 @@ class Connections:
         if not mux or mux.token != way.token or len(body) > _mux.MAX_BODY_BYTES or len(path) > _mux.MAX_PATH:
             return None
         exchange = Exchange(method, path, body, time.monotonic() + seconds)
-        if way.lane == "main":
-            self._call_from_main(mux, exchange)
-        elif mux.has_room():
-            await _call(mux, exchange)
+        await mux.call(exchange)
         response = exchange.outcome
         if isinstance(response, Error):
             _runtime.check()
@@ -95,19 +97,6 @@ class Connections:
         if response and response.status == 403 and response.header("x-queen-code") == "not_multiplexed":
             return None
         return response
-
-    def _call_from_main(self, mux: Mux, exchange: Exchange) -> None:
-        if self._main_is_calling:  # this is a signal handler
-            return
-        try:
-            self._main_is_calling = True
-            if mux.has_room():
-                mux.call(exchange, lambda: None)
-        except BaseException:  # such as KeyboardInterrupt, which may have come in the middle of a frame
-            mux.end("the call was interrupted")
-            raise
-        finally:
-            self._main_is_calling = False
 
     def exchange(self, way: Way, method: str, path: str, body: bytes | None, seconds: float) -> Response:
         """Makes a plain request."""
@@ -154,11 +143,8 @@ class Connections:
                 old.retire()
             headers = _headers(way.token) | {"Connection": "Upgrade", "Upgrade": "queend-mux"}
             connection.request("GET", way.address.prefix + "/mux", None, headers)
-            mux = Mux(connection.sock, str(way.address), way.token)
+            self._muxes[way[:2]] = _new_mux(connection.sock, way)
             connection.sock = None
-            if way.lane == "background":
-                mux.serve()
-            self._muxes[way[:2]] = mux
         except OSError:  # the next plain request meets the same cause, or does the work
             connection.close()
         finally:
@@ -193,26 +179,13 @@ _Idle = defaultdict[Address, deque[tuple[http.client.HTTPConnection, float]]]  #
 _Muxes = dict[tuple[Address, Lane], Mux]
 
 
-async def _call(mux: Mux, exchange: Exchange) -> None:
-    call = _runtime.current.get() or _runtime.Call()
-    call.check()
-    call.hang_up = functools.partial(mux.cancel, exchange)
-
-    def on_sent() -> None:
-        if call.cancelled:  # the cancel has come before the call had its id
-            mux.cancel(exchange)
-
-    def begin(wake: _runtime.Wake) -> None:
-        mux.begin(exchange, wake)
-        on_sent()
-
-    try:
-        if call.has_thread:
-            mux.call(exchange, on_sent)
-        else:
-            await _runtime.suspend(begin)
-    finally:
-        call.hang_up = None
+def _new_mux(link: socket.socket, way: Way) -> Mux:
+    peer = str(way.address)
+    if way.lane not in ("background", "loop"):
+        return (MainThreadMux if way.lane == "main" else ThreadsMux)(link, peer, way.token)
+    mux = LoopMux(link, peer, way.token, way.loop) if way.loop else BackgroundMux(link, peer, way.token)
+    mux.start()
+    return mux
 
 
 def _headers(token: str) -> dict[str, str]:

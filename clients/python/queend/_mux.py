@@ -1,10 +1,13 @@
 """A multiplexed connection, on which many calls are open at once (docs/reference/multiplexing.md).
 
-A switch between threads costs more than the rest of a call. So whoever makes a call also writes it, and one of the
-callers that wait reads for all of them. Only a connection whose callers do not wait has a thread of its own.
+A switch between threads costs more than the rest of a call, so whoever makes a call also writes it. Each subclass of
+Mux is a way to read the responses with few switches.
 """
 
+import asyncio
 import contextlib
+import contextvars
+import functools
 import itertools
 import json
 import math
@@ -30,6 +33,8 @@ MAX_LINE_BYTES = 1 << 20  # more than this without a line feed is not from the b
 READ_BYTES = 64 << 10  # more than a record of TLS, so that none stays half read where poll cannot see it
 IDLE_SECONDS = 15  # an older connection is not used again, because a firewall may have forgotten it
 TICK_SECONDS = 0.25  # a wait looks at its deadline this often
+STAND_IN_SECONDS = 0.05  # a thread does the work of an event loop this often, in case that is blocked
+FLUSH_CALLS = 16  # the broker serves these while an event loop makes the next
 CANCEL_SECONDS = 1  # a call that is cancelled waits this long for its response, which may hold a lease
 REOPEN_SECONDS = 1  # the least time between two attempts to open a connection
 REFUSED_SECONDS = 60  # the same, after a proxy has shown that it allows none
@@ -38,9 +43,9 @@ _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
 class Exchange:
-    """One call and its outcome. wake is called when that is set, and when the caller should take over the reading."""
+    """One call and its outcome. wake is called when that is set."""
 
-    wake: Callable[[], object]
+    wake: _runtime.Wake
     id = 0
     outcome: Response | Error | None = None
     parts: tuple[bytes, ...] = ()  # of a long response
@@ -83,18 +88,11 @@ class Mux:
         self._link.close()
 
     def has_room(self) -> bool:
-        """Reports whether it takes a call. Nobody reads an idle connection, so this looks whether it has ended."""
-        if not self._open and not self.retired:
-            if time.monotonic() - self._used_at > IDLE_SECONDS:
-                self.retire()
-            elif self._reading.acquire(blocking=False):
-                try:
-                    while not self._open and self._read(0):
-                        pass
-                finally:
-                    self._reading.release()
-                    self._pass_on()
         return self._upgraded and not self.retired and len(self._open) < MAX_CALLS
+
+    async def call(self, exchange: Exchange) -> None:
+        """Sends a call and waits for its outcome, which stays None if there is no room for the call."""
+        raise NotImplementedError
 
     def retire(self) -> None:
         if self._pid != os.getpid():  # the connection and its locks are the parent's
@@ -120,7 +118,14 @@ class Mux:
     def _lost(self, why: str) -> Error:
         return OutcomeUnknown(f"no response from {self._peer}: {why}")
 
-    def begin(self, exchange: Exchange, wake: Callable[[], object]) -> None:
+    def _enter(self, exchange: Exchange) -> _runtime.Call | None:
+        """Returns the current Call, whose cancel now concerns this exchange."""
+        if call := _runtime.current.get():
+            call.check()
+            call.hang_up = functools.partial(self._cancel, exchange)
+        return call
+
+    def _begin(self, exchange: Exchange, call: _runtime.Call | None, wake: _runtime.Wake) -> None:
         """Sends a call without waiting."""
         exchange.wake = wake
         with self._lock:
@@ -129,12 +134,17 @@ class Mux:
                 self._open[exchange.id] = exchange
                 self._output.append(b"%d%b" % (exchange.id, exchange.frame))
         if is_taken:
-            self._flush()
+            self._send_call()
+            if call and call.cancelled:  # perhaps before the call had its id
+                self._cancel(exchange)
         else:
             exchange.outcome = Unavailable(f"the connection to {self._peer} has just ended")
             wake()
 
-    def cancel(self, exchange: Exchange) -> None:
+    def _send_call(self) -> None:
+        self._flush()
+
+    def _cancel(self, exchange: Exchange) -> None:
         """Ends the wait of a long poll. The call still gets its response."""
         exchange.deadline = min(exchange.deadline, time.monotonic() + CANCEL_SECONDS)
         if self._pid == os.getpid() and exchange.id in self._open:
@@ -151,80 +161,35 @@ class Mux:
             exchange.wake()
 
     def _give_up(self, exchange: Exchange, why: str) -> None:
-        self.cancel(exchange)
+        self._cancel(exchange)
         self._settle(exchange.id, self._lost(why))
 
     def _expire(self, exchange: Exchange) -> None:
         self.retire()  # the connection may be dead
         self._give_up(exchange, "timed out")
 
-    def call(self, exchange: Exchange, on_sent: Callable[[], object]) -> None:
-        """Sends a call, and waits for its outcome."""
-        news: queue.SimpleQueue[None] = queue.SimpleQueue()
-        try:
-            self.begin(exchange, lambda: news.put(None))
-            on_sent()
-            while exchange.outcome is None:
-                if self._reading.acquire(blocking=False):
-                    try:
-                        self._read(_slice(exchange))
-                        while exchange.outcome is None and (seconds := _slice(exchange)):
-                            self._read(seconds)
-                    finally:
-                        self._reading.release()
-                else:
-                    with contextlib.suppress(queue.Empty):
-                        news.get(timeout=_slice(exchange))
-                    _runtime.halt_if_inherited(self._pid)
-                if exchange.outcome is None and not _slice(exchange):
-                    self._expire(exchange)
-        finally:
-            if exchange.outcome is None:  # as when a greenlet is killed
-                self._give_up(exchange, "the call was interrupted")
-            self._pass_on()
+    def _read_arrived(self) -> None:
+        """Handles what has arrived, unless another thread is at it."""
+        if self._reading.acquire(blocking=False):
+            try:
+                while self._read(0) and not self._ended:
+                    pass
+            finally:
+                self._reading.release()
 
-    def _pass_on(self) -> None:
-        """Wakes a waiting caller if nobody reads. Each caller does so when it leaves, as it may have been chosen."""
-        if self._open and not self._reading.locked():
-            with self._lock:
-                oldest = next(iter(self._open.values()), None)
-            if oldest:
-                oldest.wake()
-
-    def serve(self) -> None:
-        """Starts a thread that reads until the connection ends, for calls that are only begun."""
-        self._reading.acquire()  # for good, so that a wake always means an outcome
-        try:
-            _runtime.spawn(self._read_all)
-        except RuntimeError as error:  # the process has too many threads
-            self.end(str(error))
-
-    def _read_all(self) -> None:
-        next_tick = 0.0
-        try:
-            while not self._ended:
-                self._read(TICK_SECONDS)
-                if (now := time.monotonic()) >= next_tick:
-                    next_tick = now + TICK_SECONDS / 2
-                    self._tick(now)
-        finally:
-            self.end("its reader has failed")
-
-    def _tick(self, now: float) -> None:
-        with self._lock:
-            exchanges = list(self._open.values())
-        for exchange in exchanges:
-            if now >= exchange.deadline:
-                self._expire(exchange)
-        if not exchanges and now - self._used_at > IDLE_SECONDS:
+    def _retire_if_idle(self) -> None:
+        if not self._open and time.monotonic() - self._used_at > IDLE_SECONDS:
             self.retire()
 
     def _read(self, seconds: float) -> bool:
-        """Handles what arrives within seconds, and reports whether more may follow at once."""
+        """Handles what arrives within seconds, and reports whether anything has."""
         is_readable = self._readable(seconds)
         _runtime.halt_if_inherited(self._pid)
-        if not is_readable:
-            return False
+        if is_readable:
+            self._receive()
+        return bool(is_readable)
+
+    def _receive(self) -> None:
         try:
             with self._tls_lock:
                 data = self._link.recv(READ_BYTES)
@@ -236,12 +201,11 @@ class Mux:
             if len(self._input) > MAX_LINE_BYTES:
                 raise ValueError("a frame is too long")
         except _WOULD_BLOCK:
-            return False
+            pass
         except OSError as error:
             self.end(str(error) or type(error).__name__)
         except (ValueError, TypeError) as error:
             self.end(f"a frame is not the broker's: {error}")
-        return not self._ended
 
     def _take_head(self, data: bytes) -> bytes:
         """Reads the response to the upgrade. A refusal needs no report, because plain requests do the work."""
@@ -311,6 +275,170 @@ class Mux:
             self.retire()
             return b""
         return data
+
+
+class ThreadsMux(Mux):
+    """Serves callers that block. One of them reads for all, and passes that on when it has its own response."""
+
+    async def call(self, exchange: Exchange) -> None:
+        if not self._open:  # nobody reads an idle connection, so it may have ended unnoticed
+            self._retire_if_idle()
+            self._read_arrived()
+            self._pass_on()
+        if not self.has_room():
+            return
+        call = self._enter(exchange)
+        news: queue.SimpleQueue[None] = queue.SimpleQueue()
+        try:
+            self._begin(exchange, call, lambda: news.put(None))
+            while exchange.outcome is None:
+                if self._reading.acquire(blocking=False):
+                    try:
+                        self._read(_slice(exchange))
+                        while exchange.outcome is None and (seconds := _slice(exchange)):
+                            self._read(seconds)
+                    finally:
+                        self._reading.release()
+                else:
+                    with contextlib.suppress(queue.Empty):
+                        news.get(timeout=_slice(exchange))
+                    _runtime.halt_if_inherited(self._pid)
+                if exchange.outcome is None and not _slice(exchange):
+                    self._expire(exchange)
+        finally:
+            if exchange.outcome is None:  # as when a greenlet is killed
+                self._give_up(exchange, "the call was interrupted")
+            self._pass_on()
+
+    def _pass_on(self) -> None:
+        """Wakes a waiting caller if nobody reads. Each caller does so when it leaves, as it may have been chosen."""
+        if self._open and not self._reading.locked():
+            with self._lock:
+                oldest = next(iter(self._open.values()), None)
+            if oldest:
+                oldest.wake()
+
+
+class MainThreadMux(ThreadsMux):
+    """Serves only the main thread, which a signal handler may stop at any point, so it must not read for others."""
+
+    _is_calling = False
+
+    async def call(self, exchange: Exchange) -> None:
+        if self._is_calling:  # this is a signal handler
+            return
+        try:
+            self._is_calling = True
+            await super().call(exchange)
+        except BaseException:  # such as KeyboardInterrupt, which may have come in the middle of a frame
+            self.end("the call was interrupted")
+            raise
+        finally:
+            self._is_calling = False
+
+
+class BackgroundMux(Mux):
+    """Serves work that has no thread. A thread of the connection reads, and resumes the work."""
+
+    def start(self) -> None:
+        try:
+            _runtime.spawn(self._serve)
+        except RuntimeError as error:  # the process has too many threads
+            self.end(str(error))
+
+    async def call(self, exchange: Exchange) -> None:
+        if self.has_room():
+            await _runtime.suspend(functools.partial(self._begin, exchange, self._enter(exchange)))
+
+    def _serve(self) -> None:
+        next_tick = 0.0
+        try:
+            while not self._ended:
+                self._take_turn()
+                if (now := time.monotonic()) >= next_tick:
+                    next_tick = now + TICK_SECONDS / 2
+                    with self._lock:
+                        late = [exchange for exchange in self._open.values() if now >= exchange.deadline]
+                    for exchange in late:
+                        self._expire(exchange)
+                    self._retire_if_idle()
+        except Exception as error:
+            self.end(repr(error))
+
+    def _take_turn(self) -> None:
+        with self._reading:
+            self._read(TICK_SECONDS)
+
+
+class LoopMux(BackgroundMux):
+    """Serves the work that one event loop starts. The loop writes and reads, and the thread only stands in for it.
+
+    So a call goes on while the loop is blocked, and after it has stopped.
+    """
+
+    _is_watched = False  # by the loop
+
+    def __init__(self, link: socket.socket, peer: str, token: str, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(link, peer, token)
+        self.loop = loop
+        self._descriptor = link.fileno()
+
+    def _serve(self) -> None:
+        self._on_loop(self._watch)
+        super()._serve()
+
+    def end(self, why: str) -> None:
+        super().end(why)
+        self._on_loop(self._unwatch)
+
+    def _on_loop(self, function: Callable[[], None]) -> None:
+        with contextlib.suppress(RuntimeError):  # the application has closed its loop
+            self.loop.call_soon_threadsafe(function, context=contextvars.Context())
+
+    def _watch(self) -> None:
+        if not self._ended:
+            with contextlib.suppress(NotImplementedError):  # on Windows, where the thread then reads everything
+                self.loop.add_reader(self._descriptor, self._on_readable)
+                self._is_watched = True
+
+    def _unwatch(self) -> None:
+        if self._is_watched:
+            self._is_watched = False
+            self.loop.remove_reader(self._descriptor)
+
+    def _on_readable(self) -> None:
+        if self._reading.acquire(blocking=False):
+            try:
+                self._receive()
+            except BaseException:  # such as KeyboardInterrupt, which may have come in the middle of a frame
+                self.end("its event loop was interrupted")
+                raise
+            finally:
+                self._reading.release()
+
+    def has_room(self) -> bool:
+        """Another loop may have opened this connection since the caller has chosen its lane."""
+        return super().has_room() and asyncio._get_running_loop() is self.loop
+
+    def _send_call(self) -> None:
+        """Lets the calls of one round of the loop share a system call."""
+        if len(self._open) == 1 or len(self._output) >= FLUSH_CALLS:
+            self._flush()
+        elif len(self._output) == 1:
+            self.loop.call_soon(self._flush)
+
+    def _take_turn(self) -> None:
+        used_at = self._used_at
+        if self._is_watched:
+            time.sleep(STAND_IN_SECONDS)
+            _runtime.halt_if_inherited(self._pid)
+        if self.loop.is_closed():
+            self.retire()
+        self._flush()
+        if not self._is_watched:
+            super()._take_turn()
+        elif used_at == self._used_at:  # the loop has read nothing meanwhile
+            self._read_arrived()
 
 
 def _slice(exchange: Exchange) -> float:

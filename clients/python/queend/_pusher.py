@@ -97,7 +97,7 @@ class Pusher:
         finally:
             self._callers.discard(caller)
             if self._has_more(queue):
-                _runtime.start(self._send_all(queue), _runtime.background)
+                _runtime.start(self._send_all(queue), _runtime.background, on_loop=not blocking)
         return call.future
 
     async def _send_own(self, items: deque[_Item], waiting: Iterable[_Item]) -> None:

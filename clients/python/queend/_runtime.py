@@ -3,7 +3,7 @@
 The protocol is written once, as coroutines that need no event loop. They await only each other and this module.
 
 - run runs one in the caller's thread, where each wait blocks. Client does that.
-- start runs one without a thread of its own: it begins in the caller's, and the thread that reads a response takes it
+- start runs one without a thread of its own: it begins in the caller's, and whoever reads a response takes it
   further. Before it may block, it awaits own_thread, which moves it to a pool. AsyncClient awaits its future.
 
 So it also works where threads are greenlets. All threads are daemons, and the modules threading and queue are looked up
@@ -51,6 +51,7 @@ class Call:
 
     cancelled = False
     has_thread = True  # so it may block
+    loop: asyncio.AbstractEventLoop | None = None  # that has started it and is running it now
     hang_up: Wake | None = None  # ends the pause or the request that is under way
     waited = 0.0  # the seconds that it has waited for a thread
 
@@ -203,11 +204,12 @@ def run(work: Work[T]) -> T:
 class _Started(Call, Generic[T]):
     has_thread = False
 
-    def __init__(self, work: Work[T], pool: PerProcess[Pool], future: Future[T]) -> None:
+    def __init__(self, work: Work[T], pool: PerProcess[Pool], future: Future[T], on_loop: bool) -> None:
         super().__init__()
         self._work = work
         self._pool = pool
         self._future = future
+        self._loop_thread = threading.get_ident() if on_loop else None
 
     def resume(self) -> None:
         """Runs the work up to its next wait."""
@@ -224,6 +226,9 @@ class _Started(Call, Generic[T]):
 
     def _step(self) -> Any:
         current.set(self)
+        self.hang_up = None
+        # Under gevent, a loop seems to run in all greenlets.
+        self.loop = asyncio._get_running_loop() if threading.get_ident() == self._loop_thread else None
         return self._work.send(None)
 
     def move(self, wake: Wake) -> None:
@@ -239,10 +244,15 @@ class _Started(Call, Generic[T]):
             raise
 
 
-def start(work: Work[T], pool: PerProcess[Pool] = _calls, future: Future[T] | None = None) -> Future[T]:
-    """Runs work as a Call that takes a thread of pool only if it must block. This call does not wait."""
+def start(
+    work: Work[T], pool: PerProcess[Pool] = _calls, future: Future[T] | None = None, *, on_loop: bool = False
+) -> Future[T]:
+    """Runs work as a Call that takes a thread of pool only if it must block. This call does not wait.
+
+    on_loop says that the caller will not block its event loop to wait for the work.
+    """
     future = future or Future()
-    call = _Started(work, pool, future)
+    call = _Started(work, pool, future, on_loop)
     future.add_done_callback(call.on_done)
     call.resume()
     return future
@@ -288,8 +298,12 @@ class _Mailbox:
         self._due: deque[asyncio.Future[None]] = deque()
         self._is_scheduled = False
 
-    def post(self, waiter: asyncio.Future[None]) -> None:
+    def post(self, waiter: asyncio.Future[None], thread: int) -> None:
+        """thread is the one that runs the loop."""
         if waiter.done():
+            return
+        if threading.get_ident() == thread and waiter.get_loop().is_running():
+            waiter.set_result(None)
             return
         self._due.append(waiter)
         if not self._is_scheduled:
@@ -312,7 +326,8 @@ async def watch(future: Future[T]) -> T:
     loop = asyncio.get_running_loop()
     mailbox = _mailboxes.get(loop) or _mailboxes.setdefault(loop, _Mailbox())
     waiter: asyncio.Future[None] = loop.create_future()
-    future.add_done_callback(lambda _: mailbox.post(waiter))
+    thread = threading.get_ident()
+    future.add_done_callback(lambda _: mailbox.post(waiter, thread))
     await waiter
     return future.result()
 
@@ -328,7 +343,7 @@ async def follow(future: Future[T]) -> T:
 
 def wait(work: Work[T], pool: PerProcess[Pool] = _calls) -> Work[T]:
     """Runs work for a task."""
-    return follow(start(work, pool))
+    return follow(start(work, pool, on_loop=True))
 
 
 def wait_in_thread(function: Callable[[], T]) -> Work[T]:

@@ -104,11 +104,12 @@ class _Turn:
 
     def __init__(self, delivery: Delivery) -> None:
         self.future: Future[None] = Future()
+        self._on_loop = delivery.loop is not None
         self._previous = delivery.last_call
         delivery.last_call = self.future
 
     def start(self, function: Callable[[], _runtime.Work[None]]) -> Future[None]:
-        return _runtime.start(self._run(function), _pool, self.future)
+        return _runtime.start(self._run(function), _pool, self.future, on_loop=self._on_loop)
 
     async def _run(self, function: Callable[[], _runtime.Work[None]]) -> None:
         if self._previous and not self._previous.done():

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from . import _checks, _responses, _runtime
-from ._http import Address, Connections, Lane, Way, lane_of_caller
+from ._http import Address, Connections, Lane
 from ._responses import Response
 from .errors import Conflict, Error, NotFound, OutcomeUnknown, Overloaded, Refused, Unavailable
 
@@ -146,8 +146,8 @@ class Transport:
         method = request.method or ("GET" if body is None else "POST")
         addresses = self._addresses()
         index = self._current
-        way = Way(addresses[index % len(addresses)], lane_of_caller(lane), token)
         connections = self._connections.get()
+        way = connections.way(addresses[index % len(addresses)], lane, token)
         is_sent = True
         try:
             response = await connections.multiplex(way, method, request.path, body, _rest(seconds, began))

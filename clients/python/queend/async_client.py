@@ -1,4 +1,4 @@
-"""The client for asyncio. Other threads read its responses, so a client may be used from any event loop."""
+"""The client for asyncio. A client is bound to no event loop, and may be used from any number of them."""
 
 import asyncio
 import contextlib
