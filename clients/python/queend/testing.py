@@ -36,6 +36,7 @@ class Broker:
         home = Path(self._directory.name)
         environment = {"HOME": str(home), "TMPDIR": str(home), "PORT": "0", "QUEEN_FSYNC": "never"}
         environment |= {"QUEEN_DISK_HIGH_PCT": "99", "QUEEN_DISK_LOW_PCT": "98"}  # a test machine may be nearly full
+        environment |= {"QUEEN_BIND_ADDR": "localhost"}  # with tokens, the default is every address
         environment |= settings or {}
         self._log = home / "log"
         with self._log.open("wb") as log:
