@@ -1,5 +1,10 @@
+import base64
+import hmac
 import http.client
 import json
+import shutil
+import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -10,10 +15,12 @@ import pytest
 
 import queend
 from queend.pytest_plugin import queend_broker
+from queend.testing import Broker
 
 __all__ = ["queend_broker"]
 
 KEPT_HEADERS = ("x-queen-warning", "x-queen-code")
+SECRET = "s" * 32
 
 
 @pytest.fixture(autouse=True)
@@ -49,6 +56,40 @@ def work(client):
             worker.stop(0)
         for _, run in started:
             run.result(20)
+
+
+@pytest.fixture
+def tls_broker(tmp_path):
+    """Its authority is in ca.pem of tmp_path."""
+    if not shutil.which("openssl"):
+        pytest.skip("openssl is missing")
+
+    def certificate(name, *arguments):
+        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
+        command = ["openssl", "req", "-x509", *key, "-subj", f"/CN={name}", "-out", f"{name}.pem", *arguments]
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+
+    certificate("ca", "-addext", "keyUsage=keyCertSign")
+    extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
+    certificate("broker", "-CA", "ca.pem", "-CAkey", "ca.key", *extensions)
+    with Broker({"QUEEN_TLS_CERT": f"{tmp_path}/broker.pem", "QUEEN_TLS_KEY": f"{tmp_path}/broker.key"}) as broker:
+        yield broker
+
+
+def token(role):
+    def part(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    claims = {"sub": "test", "role": role, "exp": int(time.time()) + 600}
+    signed = part(b'{"alg":"HS256","typ":"JWT"}') + b"." + part(json.dumps(claims).encode())
+    return (signed + b"." + part(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
+
+
+def run(program):
+    command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", program]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout.split()
 
 
 def refusal(status, code="refused"):

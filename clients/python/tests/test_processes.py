@@ -7,20 +7,15 @@ import sys
 import time
 
 import pytest
-
-
-def run(program):
-    command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", program]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert (done.returncode, done.stderr) == (0, "")
-    return done.stdout.split()
+from conftest import run
 
 
 def test_a_producer_needs_no_thread(queend_broker):
     program = """
 import threading, queend
 client = queend.Client()
-client.jobs("q").push(client.keys("ns").increment("n")).status()
+for _ in range(20):
+    client.jobs("q").push(client.keys("ns").increment("n")).status()
 print(threading.active_count())
 """
     assert run(program) == ["1"]

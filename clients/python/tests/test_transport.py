@@ -1,17 +1,12 @@
-import base64
-import hmac
 import json
-import shutil
 import socket
-import subprocess
 import time
 
 import pytest
+from conftest import SECRET, token
 
 import queend
 from queend.testing import Broker
-
-SECRET = "s" * 32
 
 
 @pytest.fixture
@@ -19,15 +14,6 @@ def dead_url():
     with socket.socket() as reserved:  # bound but not listening, so it refuses connections
         reserved.bind(("127.0.0.1", 0))
         yield f"http://127.0.0.1:{reserved.getsockname()[1]}"
-
-
-def token(role):
-    def part(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    claims = {"sub": "test", "role": role, "exp": int(time.time()) + 600}
-    signed = part(b'{"alg":"HS256","typ":"JWT"}') + b"." + part(json.dumps(claims).encode())
-    return (signed + b"." + part(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
 
 
 def test_a_write_moves_on_from_an_address_that_refuses_connections(queend_broker, dead_url):
@@ -106,20 +92,10 @@ def test_invalid_settings_are_refused_without_showing_the_token():
     assert "hid" not in str(failure.value)
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is missing")
-def test_tls_with_a_private_authority(tmp_path):
-    def certificate(name, *arguments):
-        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
-        command = ["openssl", "req", "-x509", *key, "-subj", f"/CN={name}", "-out", f"{name}.pem", *arguments]
-        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
-
-    certificate("ca", "-addext", "keyUsage=keyCertSign")
-    extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
-    certificate("broker", "-CA", "ca.pem", "-CAkey", "ca.key", *extensions)
-    with Broker({"QUEEN_TLS_CERT": f"{tmp_path}/broker.pem", "QUEEN_TLS_KEY": f"{tmp_path}/broker.key"}) as broker:
-        assert queend.Client(broker.url, ca_file=tmp_path / "ca.pem").queue("q").push(1).status().state == "waiting"
-        with pytest.raises(queend.Unavailable, match="CERTIFICATE_VERIFY_FAILED"):
-            queend.Client(broker.url).queue("q").push(1)
+def test_tls_with_a_private_authority(tls_broker, tmp_path):
+    assert queend.Client(tls_broker.url, ca_file=tmp_path / "ca.pem").queue("q").push(1).status().state == "waiting"
+    with pytest.raises(queend.Unavailable, match="CERTIFICATE_VERIFY_FAILED"):
+        queend.Client(tls_broker.url).queue("q").push(1)
 
 
 def test_warnings_go_to_the_callback_or_the_log(queend_broker, caplog):
