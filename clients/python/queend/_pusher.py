@@ -90,19 +90,25 @@ class Pusher:
                 self._waiting[queue].extend(items)
                 return call.future
             waiting = self._waiting[queue] = deque() if blocking else items
+        if not blocking:
+            _runtime.start(self._send_all(queue), _runtime.background, on_loop=True)
+            return call.future
         try:
-            if blocking:
-                self._callers.add(caller)
-                _runtime.run(self._send_own(items, waiting))
+            self._callers.add(caller)
+            _runtime.run(self._send_own(items, waiting))
         finally:
             self._callers.discard(caller)
-            if self._has_more(queue):
-                _runtime.start(self._send_all(queue), _runtime.background, on_loop=not blocking)
+            self._pass_on(queue)
         return call.future
 
     async def _send_own(self, items: deque[_Item], waiting: Iterable[_Item]) -> None:
         while items:
             await self._send(_take_batch(items), [items, waiting], uncertain=False)
+
+    def _pass_on(self, queue: str) -> None:
+        """Leaves the items that are waiting to another thread."""
+        if self._has_more(queue):
+            _runtime.spawn(lambda: _runtime.run(self._send_all(queue)))
 
     def _has_more(self, queue: str) -> bool:
         """Reports whether items are waiting. If not, the next push has to find a sender."""
@@ -114,7 +120,14 @@ class Pusher:
     async def _send_all(self, queue: str) -> None:
         waiting = self._waiting[queue]
         while self._has_more(queue):
-            await self._send(_take_batch(waiting), [waiting], uncertain=False)
+            batch = _take_batch(waiting)
+            try:
+                await self._send(batch, [waiting], uncertain=False)
+            except (KeyboardInterrupt, SystemExit):  # a signal has interrupted the event loop
+                for _, call, _ in batch:
+                    call.future.cancel()
+                self._pass_on(queue)
+                raise
 
     async def _send(self, batch: list[_Item], behind: list[Iterable[_Item]], uncertain: bool) -> None:
         """Halves a batch that is refused as a whole, until it has found the items that are the cause.

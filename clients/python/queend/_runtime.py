@@ -213,16 +213,21 @@ class _Started(Call, Generic[T]):
 
     def resume(self) -> None:
         """Runs the work up to its next wait."""
-        with contextlib.suppress(InvalidStateError):  # it is cancelled
-            try:
-                contextvars.Context().run(self._step)(self.resume)
-            except StopIteration as end:
-                self._future.set_result(end.value)
-            except BaseException as error:
-                self._future.set_exception(error)
-            else:
-                return
+        try:
+            begin = contextvars.Context().run(self._step)
+        except StopIteration as end:
+            self._end(self._future.set_result, end.value)
+        except BaseException as error:
+            self._end(self._future.set_exception, error)
+            if isinstance(error, KeyboardInterrupt | SystemExit) and not self.has_thread:  # it is for this thread
+                raise
+        else:
+            begin(self.resume)
+
+    def _end(self, set_outcome: Callable[[Any], None], outcome: object) -> None:
         del self._future  # which refers to this
+        with contextlib.suppress(InvalidStateError):  # it is cancelled
+            set_outcome(outcome)
 
     def _step(self) -> Any:
         current.set(self)
@@ -232,16 +237,19 @@ class _Started(Call, Generic[T]):
         return self._work.send(None)
 
     def move(self, wake: Wake) -> None:
+        """Resumes the work in a thread of the pool, or here if no thread can be started."""
+        claim = threading.Lock()  # another thread of the pool may take the work even then
+
         def resume() -> None:
-            if self.has_thread:
+            if claim.acquire(blocking=False):
+                self.has_thread = True
                 wake()
 
-        self.has_thread = True
         try:
             self._pool.get().execute(resume)
         except RuntimeError:
-            self.has_thread = False
-            raise
+            if claim.acquire(blocking=False):
+                wake()
 
 
 def start(
@@ -268,6 +276,8 @@ async def own_thread() -> None:
     """Lets the work block from here on, and run code of the application, such as the handlers of a logger."""
     if isinstance(call := current.get(), _Started) and not call.has_thread:
         await suspend(call.move)
+        if not call.has_thread:
+            raise RuntimeError("no new thread can be started")
 
 
 async def pause(seconds: float) -> None:

@@ -148,22 +148,24 @@ class Transport:
         index = self._current
         connections = self._connections.get()
         way = connections.way(addresses[index % len(addresses)], lane, token)
-        is_sent = True
+        had_turn = True
         try:
             response = await connections.multiplex(way, method, request.path, body, _rest(seconds, began))
             if response is None:
                 if not plain:
                     return None
                 await _runtime.own_thread()
-                is_sent = False
+                had_turn = False
                 with self._turn(lane, _rest(seconds, began)):
-                    is_sent = True
+                    had_turn = True
+                    index = self._current  # the address may have failed during these waits
+                    way = way._replace(address=addresses[index % len(addresses)])
                     response = connections.exchange(way, method, request.path, body, _rest(seconds, began))
             if response.headers:
                 await self._warn_once(response)
             return _responses.read(response, request.shape, method, request.path, len(body or b""))
         except (Unavailable, OutcomeUnknown) as error:
-            if is_sent and self._current == index and not isinstance(error, Overloaded):
+            if had_turn and self._current == index and not isinstance(error, Overloaded):
                 self._current = (index + 1) % len(addresses)
             raise
 

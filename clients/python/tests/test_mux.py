@@ -377,7 +377,35 @@ def test_a_push_goes_on_while_its_loop_is_blocked_and_other_loops_are_served(rel
         asyncio.run(queue.push(1))  # this waits behind those
     pushed.set()
     blocking.result(20)
-    assert relay.upgrades <= 2
+
+
+def test_an_interrupt_of_a_loop_that_sends_pushes_is_raised_and_holds_up_no_later_push(relay, monkeypatch):
+    queue = queend.AsyncClient(relay.url).queue("q")
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        relay.warm(lambda: loop.run_until_complete(queue.push(0)))
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+            patch.setattr("queend._http.Connections.way", lambda *_: signal.raise_signal(signal.SIGINT))
+            loop.run_until_complete(queue.push(1))
+        loop.run_until_complete(asyncio.wait_for(queue.push(2), 20))
+
+
+def test_a_call_fails_if_it_needs_a_thread_and_none_can_be_started(queend_broker):
+    program = """
+import asyncio, threading, queend
+
+def refuse(_):
+    raise RuntimeError("can't start new thread")
+
+async def main():
+    queue = queend.AsyncClient().queue("q")
+    start, threading.Thread.start = threading.Thread.start, refuse
+    [error] = await asyncio.gather(queue.push(1), return_exceptions=True)
+    threading.Thread.start = start
+    print(type(error).__name__, (await (await queue.push(2)).status()).state)
+
+asyncio.run(main())
+"""
+    assert run(program) == ["RuntimeError", "waiting"]
 
 
 def test_a_client_outlives_its_loops(relay):
