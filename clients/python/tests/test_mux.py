@@ -384,7 +384,7 @@ def test_an_interrupt_of_a_loop_that_sends_pushes_is_raised_and_holds_up_no_late
     with contextlib.closing(asyncio.new_event_loop()) as loop:
         relay.warm(lambda: loop.run_until_complete(queue.push(0)))
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-            patch.setattr("queend._http.Connections.way", lambda *_: signal.raise_signal(signal.SIGINT))
+            patch.setattr("queend._http.Connections.way", lambda *_: signal.default_int_handler(signal.SIGINT, None))
             loop.run_until_complete(queue.push(1))
         loop.run_until_complete(asyncio.wait_for(queue.push(2), 20))
 
