@@ -36,6 +36,7 @@ class Broker:
         home = Path(self._directory.name)
         environment = {"HOME": str(home), "TMPDIR": str(home), "PORT": "0", "QUEEN_FSYNC": "never"}
         environment |= {"QUEEN_DISK_HIGH_PCT": "99", "QUEEN_DISK_LOW_PCT": "98"}  # a test machine may be nearly full
+        environment |= {"QUEEN_BIND_ADDR": "localhost"}  # with tokens, the default is every address
         environment |= settings or {}
         self._log = home / "log"
         with self._log.open("wb") as log:
@@ -53,7 +54,7 @@ class Broker:
         """Moves the broker's clock forward, and returns when the timers that are then due have fired."""
         _checks.seconds("seconds", seconds)
         body = _json.encode({"advanceMs": math.ceil(seconds * 1000)})
-        self._transport.request(Request("/test/clock", "now", body), repeatable=False)
+        _runtime.run(self._transport.request(Request("/test/clock", "now", body), repeatable=False))
 
     def drain(self, *workers: Worker | AsyncWorker, timeout: float = 30) -> None:
         """Runs workers until their queues have no job that runs or could start now, or raises TimeoutError.
@@ -65,7 +66,7 @@ class Broker:
     async def drain_async(self, *workers: Worker | AsyncWorker, timeout: float = 30) -> None:
         """Works like drain, but an AsyncWorker runs on the caller's event loop."""
         loop = asyncio.get_running_loop()
-        await _runtime.wait(lambda: self._drain(workers, timeout, loop))
+        await _runtime.wait_in_thread(lambda: self._drain(workers, timeout, loop))
 
     def _drain(
         self, workers: tuple[Worker | AsyncWorker, ...], timeout: float, loop: asyncio.AbstractEventLoop | None
@@ -81,7 +82,7 @@ class Broker:
         grace = 0.0
         try:
             while not any(run.done() for run in runs):
-                answer = self._transport.request(request, repeatable=True)
+                answer = _runtime.run(self._transport.request(request, repeatable=True))
                 if answer["empty"]:
                     grace = max(deadline - time.monotonic(), 0)  # a handler may go on after its step
                     break
