@@ -33,7 +33,8 @@ type Broker struct {
 func Start(t testing.TB, settings ...string) *Broker {
 	t.Helper()
 	cmd := exec.Command(cmp.Or(os.Getenv("QUEEND_BINARY"), "queend"), "serve", "-temporary")
-	cmd.Env = append([]string{"TMPDIR=" + t.TempDir(), "QUEEN_FSYNC=never"}, settings...)
+	// Without an address, tokens would open every one.
+	cmd.Env = append([]string{"TMPDIR=" + t.TempDir(), "QUEEN_FSYNC=never", "QUEEN_BIND_ADDR=localhost"}, settings...)
 	cmd.Env = append(cmd.Env, "PORT=0", "QUEEN_LOG_JSON=true")
 	log, err := cmd.StderrPipe()
 	if err = cmp.Or(err, cmd.Start()); err != nil {

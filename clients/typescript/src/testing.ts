@@ -28,7 +28,8 @@ export async function startBroker(settings: Record<string, string> = {}): Promis
   check('the settings', settings, HEADERS);
   const { PATH, TMPDIR, QUEEND_BINARY } = process.env;
   const program = QUEEND_BINARY || 'queend';
-  const env = { PATH, TMPDIR, QUEEN_FSYNC: 'never', ...settings, PORT: '0', QUEEN_LOG_JSON: 'true' };
+  const defaults = { QUEEN_FSYNC: 'never', QUEEN_BIND_ADDR: 'localhost' }; // tokens would open every address
+  const env = { PATH, TMPDIR, ...defaults, ...settings, PORT: '0', QUEEN_LOG_JSON: 'true' };
   const broker = spawn(program, ['serve', '-temporary'], { env, stdio: ['ignore', 'ignore', 'pipe'] });
   const closed = once(broker, 'close').then(() => undefined, (error: unknown) => error);
   const end = () => broker.kill('SIGTERM');
