@@ -10,6 +10,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/test/harness"
+
 	"queend/internal/engine"
 	"queend/log"
 	"queend/test/syncdisk"
@@ -127,6 +129,24 @@ func TestALongPollWhoseClientHasLeftBeforeItIsReadTakesNoMessage(t *testing.T) {
 		c.hangUp()
 		time.Sleep(100 * time.Millisecond) // nothing shows when the hang-up has arrived
 		resume()
+		h.expectStoredAfterAllConnections()
+	})
+}
+
+func TestAWaitingPollWhoseClientLeavesDuringACommitTakesNoMessage(t *testing.T) {
+	withHangingSyncs(t, asItIs, func(h *testServer, awaitSync, resume func()) {
+		c, producer := h.mux(), h.mux()
+		c.send(getCall(1, popAutoAcked))
+		h.awaitParkedPops(1)
+		c.send(harness.CallFrame(2, "POST", "/api/v1/push", `{"items":[{"queue":"other","payload":1}]}`))
+		awaitSync()
+		c.hangUp()
+		time.Sleep(100 * time.Millisecond) // nothing shows when the hang-up has arrived
+		producer.send(pushCall(1, "a"))
+		time.Sleep(100 * time.Millisecond) // or when the poll has been woken
+		resume()
+		producer.expect(1, 201)
+		producer.hangUp()
 		h.expectStoredAfterAllConnections()
 	})
 }

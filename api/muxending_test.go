@@ -183,7 +183,7 @@ func TestAConnectionHasAtMost1024OpenCalls(t *testing.T) {
 	c := h.mux()
 	c.openPolls(1024)
 	c.send(harness.CallFrame(1025, "GET", longPoll, "a body that must be skipped"))
-	got := c.expect(1025, 429, `"overloaded"`)
+	got := c.expect(1025, 403, `"not_multiplexed"`)
 	assert.Assert(t, got.header.Get("X-Request-Id") != "")
 	h.mux().ask(204, "GET", "/api/v1/pop/queue/q", "")
 
@@ -207,7 +207,7 @@ func TestTheMemoryLimitBoundsTheCallsOfAllConnections(t *testing.T) {
 		full, other := h.mux(), h.mux()
 		full.openPolls(limit)
 		h.awaitParkedPops(limit)
-		other.ask(429, "GET", "/api/v1/whoami", "", `"overloaded"`)
+		other.ask(403, "GET", "/api/v1/whoami", "", `"not_multiplexed"`)
 		h.ask(200, "GET", "/api/v1/whoami", "")
 		assert.NilError(t, halfClose(full.Conn))
 		for id := range limit {
@@ -322,7 +322,7 @@ func TestACallThatMissesAShutdownDoesNotDestroyTheResponseOfAnother(t *testing.T
 	assert.NilError(t, <-stopped)
 }
 
-func TestAnIdleConnectionIsClosedAndItsCallsAreCancelled(t *testing.T) {
+func TestAnIdleConnectionIsClosedUnlessACallIsOpen(t *testing.T) {
 	t.Parallel()
 	h := served(t, func(c *Config) { c.readTimeout = 200 * time.Millisecond }) // a sixth of the idle time
 	idle, polling, busy := h.mux(), h.mux(), h.mux()
@@ -332,6 +332,8 @@ func TestAnIdleConnectionIsClosedAndItsCallsAreCancelled(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	idle.expectEnd()
+	polling.ask(200, "GET", "/api/v1/whoami", "")
+	polling.send(cancelCall(1))
 	polling.expect(1, 200, `"messages":[]`)
 	polling.expectEnd()
 }

@@ -67,8 +67,8 @@ type Config struct {
 	// client uses one that keeps up to 1,024 idle connections to each address. A redirect
 	// that would change the method is never followed: it is an [Error] that names the address.
 	//
-	// A busy client sends its calls over one multiplexed connection instead, unless the Transport
-	// is of another type than [http.Transport], and so may want to see each request.
+	// A busy client sends its calls over one multiplexed connection instead, unless it has a Jar
+	// or a ResponseHeaderTimeout, or its Transport is of another type than [http.Transport].
 	HTTPClient *http.Client
 
 	// OnWarning receives each warning of each response, such as that a member of the request

@@ -101,7 +101,13 @@ func (a *muxAttempt) upgrade() (conn *muxConn, pause time.Duration) {
 	req.Header.Set("X-Queen-Audit", strconv.FormatBool(a.client.audit))
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", "queend-mux")
-	resp, err := a.upgrader.RoundTrip(req)
+	upgrader := a.upgrader.Clone() // without HTTP/2, which has no upgrades
+	upgrader.DisableKeepAlives, upgrader.TLSNextProto, upgrader.Protocols = true, nil, new(http.Protocols)
+	upgrader.Protocols.SetHTTP1(true)
+	if upgrader.TLSClientConfig != nil {
+		upgrader.TLSClientConfig.NextProtos = nil
+	}
+	resp, err := upgrader.RoundTrip(req)
 	if err != nil {
 		return nil, reopenPause
 	}

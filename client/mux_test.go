@@ -1,10 +1,16 @@
 package client
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -108,6 +114,53 @@ func TestACancelledLongPollTakesNoMessageAndOnlyATimeoutRetiresItsConnection(t *
 	_, err = r.proxied.Pop(ctx, Pop{Queue: "q", Wait: time.Minute})
 	assert.ErrorIs(t, err, context.DeadlineExceeded)
 	<-conn.ended
+}
+
+func TestACancelledPopReturnsTheMessagesOfALateResponse(t *testing.T) {
+	own, broker := net.Pipe()
+	conn := newMuxConn(own)
+	t.Cleanup(conn.close)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		frames := bufio.NewScanner(broker)
+		frames.Scan()
+		cancel()
+		frames.Scan()
+		fmt.Fprintf(broker, "%s 2 200\n{}", frames.Text())
+	}()
+	resp, err := conn.call(ctx, http.MethodGet, api("pop"), nil)
+	assert.NilError(t, err)
+	assert.Equal(t, resp.ContentLength, int64(2))
+	assert.NilError(t, resp.Body.Close())
+}
+
+func TestAClientMultiplexesThroughAProxyThatPrefersHTTP2(t *testing.T) {
+	r := newRig(t)
+	target, err := url.Parse(r.broker.URL)
+	r.ok(err)
+	proxy := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(target))
+	proxy.EnableHTTP2, proxy.TLS = true, &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	proxy.StartTLS()
+	t.Cleanup(proxy.Close)
+	c, err := Open(Config{URLs: []string{proxy.URL}, HTTPClient: proxy.Client()})
+	r.ok(err)
+	r.multiplex(c)
+	_, err = c.Job(t.Context(), JobRef{Queue: "q", ID: "none"})
+	assert.ErrorIs(t, err, ErrNotFound)
+}
+
+func TestATransportWithATimeoutForResponsesGetsEveryCall(t *testing.T) {
+	r := newRig(t)
+	transport := &http.Transport{ResponseHeaderTimeout: time.Minute}
+	c, err := Open(Config{URLs: r.proxied.urls.all, HTTPClient: &http.Client{Transport: transport}})
+	r.ok(err)
+	r.multiplex(r.proxied)
+	r.plainPaths()
+	for range 4 * plainCalls {
+		_, err := c.WhoAmI(t.Context())
+		r.ok(err)
+	}
+	assert.DeepEqual(t, r.plainPaths(), slices.Repeat([]string{api("whoami")}, 4*plainCalls))
 }
 
 func FuzzParseFrameHead(f *testing.F) {

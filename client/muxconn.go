@@ -24,7 +24,11 @@ const (
 	maxCallBody   = 64 << 10 // the broker's limit
 	maxCallTarget = 8 << 10
 	maxFrameBody  = 256 << 10 // the broker's limit
+	maxUnsent     = 256 << 10 // more would hold up an ack or a renewal on a slow link
 	maxFrameLine  = 64 << 10
+
+	// claimPatience is how long a cancelled pop waits for its response, whose messages would otherwise stay leased.
+	claimPatience = time.Second
 
 	// muxIdle is the time without a new call after which a connection is retired, or up to twice as long.
 	muxIdle = 10 * time.Second
@@ -66,7 +70,7 @@ func (c *muxConn) call(ctx context.Context, method, target string, body []byte) 
 	}
 	answer := make(chan *http.Response, 1)
 	c.mu.Lock()
-	if c.retired.Load() || len(c.open) == maxOpenCalls {
+	if c.retired.Load() || len(c.open) == maxOpenCalls || len(c.output) > maxUnsent {
 		c.mu.Unlock()
 		return nil, nil
 	}
@@ -86,17 +90,49 @@ func (c *muxConn) call(ctx context.Context, method, target string, body []byte) 
 		err = c.err
 	case <-ctx.Done():
 		err = ctx.Err()
+		c.cancel(id)
+		if errors.Is(err, context.Canceled) && strings.HasPrefix(target, api("pop")) {
+			if resp := c.awaitClaim(answer); resp != nil {
+				return resp, nil
+			}
+		}
 		c.giveUp(id, errors.Is(err, context.DeadlineExceeded))
 	}
 	select {
-	case resp := <-answer: // it may hold a lease
-		return resp, nil
+	case resp := <-answer:
+		if ctx.Err() == nil || hasClaimed(resp) {
+			return resp, nil
+		}
 	default:
-		return nil, err
 	}
+	return nil, err
 }
 
-// giveUp cancels a call, which stays open until the broker has responded. If it has timed out, the connection may be
+func (c *muxConn) cancel(id int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.output = fmt.Appendf(c.output, "%d\n", id)
+	c.wakeWriter()
+}
+
+// awaitClaim returns the response of a cancelled pop if that has messages.
+func (c *muxConn) awaitClaim(answer <-chan *http.Response) *http.Response {
+	select {
+	case resp := <-answer:
+		if hasClaimed(resp) {
+			return resp
+		}
+	case <-c.ended:
+	case <-time.After(claimPatience):
+	}
+	return nil
+}
+
+func hasClaimed(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusOK && resp.Header.Get("X-Queen-Empty") == ""
+}
+
+// giveUp ends the wait for a call, which stays open until the broker has responded. If it has timed out, the connection may be
 // dead.
 func (c *muxConn) giveUp(id int, timedOut bool) {
 	c.mu.Lock()
@@ -106,8 +142,6 @@ func (c *muxConn) giveUp(id int, timedOut bool) {
 	}
 	c.open[id] = nil
 	c.awaited--
-	c.output = fmt.Appendf(c.output, "%d\n", id)
-	c.wakeWriter()
 	c.retireIf(timedOut)
 }
 
@@ -119,6 +153,16 @@ func (c *muxConn) retireIf(condition bool) {
 	if c.retired.Load() && c.awaited == 0 {
 		go c.close() // TLS writes a last record
 	}
+}
+
+// hasAbandoned reports whether a call up to an id is given up and still unanswered. The caller holds mu.
+func (c *muxConn) hasAbandoned(lastID int) bool {
+	for id, answer := range c.open {
+		if answer == nil && id <= lastID {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *muxConn) close() {
@@ -143,7 +187,7 @@ func (c *muxConn) write() {
 			return
 		case <-ticks.C:
 			c.mu.Lock()
-			c.retireIf(c.lastID == seenID)
+			c.retireIf(c.lastID == seenID || c.hasAbandoned(seenID))
 			seenID = c.lastID
 			c.mu.Unlock()
 			continue

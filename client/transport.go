@@ -52,7 +52,7 @@ func (c *Client) do(req *http.Request, way sending) (*http.Response, error) {
 	if way.sendOnce {
 		caller.Transport = noResend{caller.Transport}
 	}
-	if isStock && way.mux != nil && caller.Jar == nil {
+	if isStock && way.mux != nil && caller.Jar == nil && stock.ResponseHeaderTimeout == 0 {
 		way.mux.upgrader, way.mux.plain = stock, caller.Transport
 		caller.Transport = way.mux
 	}

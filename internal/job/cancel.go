@@ -15,6 +15,9 @@ import (
 
 // Cancel ends a job for the group of a scope, or for all if that names none (J6). It returns the job as each of those
 // groups has it afterwards. A job that has ended stays as it is.
+//
+// Within a commit batch, ErrMustWait may follow the change. The repeat is then like that of a client whose response was
+// lost.
 func (svc *Service) Cancel(ctx context.Context, scope Scope, ref Ref) ([]Job, error) {
 	err := engine.CheckNames(scope.Queue, "", scope.Group)
 	if err != nil {

@@ -117,16 +117,12 @@ type PopResponder func(r *httpx.Request, req *consume.PopRequest, res *consume.P
 func BeginPoll(r *httpx.Request, req consume.PopRequest, respond PopResponder) {
 	q := &poll{req: req, respond: respond}
 	q.req.Context = r.Metered(context.Background())
-	isFinal := req.Wait && req.AutoAck // auto-acked messages cannot be released again
 	onWake := func() {}
-	switch c := r.LoopConn; {
-	case c != nil && isFinal:
-		onWake, q.req.StillThere = c.Wake, func() bool { return !c.HungUp() }
-	case c != nil:
+	if c := r.LoopConn; c != nil {
 		onWake = c.Wake
-	case isFinal && transport.HungUp(r.Ctx.Conn()): // a call learns of that only once it has been read
-		AbandonPoll(r)
-		return
+		if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
+			q.req.StillThere = func() bool { return !c.HungUp() }
+		}
 	}
 	var err error
 	if q.Poll, err = r.Batch.Pop(&q.req, onWake); err != nil {

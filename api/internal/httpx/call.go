@@ -5,11 +5,15 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"queend/internal/engine"
 	"queend/internal/membudget"
 )
 
 // maxCalls bounds the open calls of all multiplexed connections, unless the memory limit allows fewer.
 const maxCalls = 32768
+
+// CodeNotMultiplexed refuses a call that its client can send again as a plain request.
+const CodeNotMultiplexed engine.ErrorCode = "not_multiplexed"
 
 // Call is a request on a multiplexed connection (package mux). It has what another request takes from its connection.
 type Call struct {
@@ -89,6 +93,6 @@ func (r *Request) mayBeCarried() bool {
 	case strings.HasPrefix(c.Pattern, "/api/v1/"), strings.HasPrefix(c.Pattern, "/streams/v1/"):
 		return true
 	}
-	r.fail(fasthttp.StatusForbidden, "not_multiplexed", "this route needs a plain HTTP request")
+	r.fail(fasthttp.StatusForbidden, string(CodeNotMultiplexed), "this route needs a plain HTTP request")
 	return false
 }

@@ -26,8 +26,11 @@ var inBatch = engine.InBatch(context.Background())
 // For returns the context for an operation of r. A request that has spent time on waiting for a
 // leader gets one of its own, with the time that it has left. An operation within a batch never waits.
 func (s *sharedDeadline) For(r *Request) context.Context {
-	if r.Batch != nil {
+	if r.Batch != nil && r.Call != nil {
 		return inBatch
+	}
+	if r.Batch != nil {
+		return context.Background()
 	}
 	left := r.TimeLeft(s.d)
 	if s.d-left <= s.d/64 {

@@ -79,7 +79,7 @@ func statusOf(code engine.ErrorCode) int {
 		engine.CodeBadWhere, engine.CodeWhereMismatch, engine.CodeNoQueueToFilter,
 		engine.CodeEphemeralBadRequest:
 		return fasthttp.StatusBadRequest
-	case "forbidden":
+	case "forbidden", CodeNotMultiplexed:
 		return fasthttp.StatusForbidden
 	case engine.CodeNotFound, engine.CodeEphemeralNotFound:
 		return fasthttp.StatusNotFound

@@ -190,7 +190,7 @@ func (r *Request) ClientGone() bool {
 		return r.LoopConn.HungUp()
 	}
 	if r.Call != nil {
-		return r.Call.hungUp()
+		return r.Call.hungUp() || transport.HungUp(r.Ctx.Conn()) // during a commit, nothing reads the connection
 	}
 	return transport.HungUp(r.Ctx.Conn()) || r.forwarderSilent()
 }
@@ -207,7 +207,7 @@ func (r *Request) Respond(status int, value any) {
 
 // StatementContext returns a context that ends after StatementTimeout. An operation within a batch never waits.
 func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
-	if r.Batch != nil {
+	if r.Batch != nil && r.Call != nil {
 		return engine.InBatch(r.scopedContext()), func() {}
 	}
 	return context.WithTimeout(r.scopedContext(), r.TimeLeft(r.Server.StatementTimeout))

@@ -46,7 +46,7 @@ type conn struct {
 
 func newConn(s *httpx.Server, socket *transport.Conn, header *fasthttp.RequestHeader) *conn {
 	c := &conn{server: s, socket: socket, header: header, open: map[int]*call{}}
-	c.out.init(socket)
+	c.out.init(socket, s.Reads.NewShare())
 	c.batch.server, c.batch.out, c.batch.memory = s, &c.out, s.Reads.NewShare()
 	return c
 }
@@ -89,10 +89,22 @@ func (c *conn) serve() {
 // Read ends the batch and reads from the socket. It fails once that has been idle for too long.
 func (c *conn) Read(b []byte) (int, error) {
 	c.batch.end()
-	if err := c.renewDeadline(); err != nil {
-		return 0, err
+	for {
+		if err := c.renewDeadline(); err != nil {
+			return 0, err
+		}
+		n, err := c.socket.ReadUpgraded(b)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !c.isWaiting() {
+			return n, err
+		}
 	}
-	return c.socket.ReadUpgraded(b)
+}
+
+// isWaiting reports whether the client has a reason to be silent.
+func (c *conn) isWaiting() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.open) > 0 && !c.stopping
 }
 
 func (c *conn) renewDeadline() error {
@@ -118,7 +130,7 @@ func (c *conn) beginStop() {
 	c.refuse(0, errStopping)
 }
 
-var errBusy = &engine.Refusal{Code: engine.CodeOverloaded, Text: "too many calls are open at once"}
+var errBusy = &engine.Refusal{Code: httpx.CodeNotMultiplexed, Text: "too many calls are open; send a plain request"}
 
 // readFrame starts or cancels one call.
 func (c *conn) readFrame(in *bufio.Reader) error {

@@ -6,17 +6,18 @@ import (
 	"time"
 
 	"queend/api/internal/transport"
+	"queend/internal/membudget"
 )
 
-// bufferBytes is how much output may wait for the socket before a response has to wait too, where its memory is
-// still charged to it.
+// bufferBytes is how much output may wait for the socket before a response has to wait too.
 const bufferBytes = 256 << 10
 
 // writer collects frames, and sends all that have arrived in one write. It has no goroutine: whoever finds it idle
 // sends until nothing is left.
 type writer struct {
 	socket *transport.Conn
-	ended  atomic.Bool // no further call could be answered
+	memory *membudget.Share // is charged for the output
+	ended  atomic.Bool      // no further call could be answered
 
 	mu       sync.Mutex
 	room     sync.Cond // is signalled when next is taken
@@ -39,7 +40,9 @@ type undo struct {
 
 var outputs = sync.Pool{New: func() any { return new(output) }}
 
-func (w *writer) init(socket *transport.Conn) { w.socket, w.room.L = socket, &w.mu }
+func (w *writer) init(socket *transport.Conn, memory *membudget.Share) {
+	w.socket, w.memory, w.room.L = socket, memory, &w.mu
+}
 
 // add appends frames. The end of an undo counts from the first, and is cut to the last. If add returns true, the caller
 // must call flush.
@@ -54,6 +57,7 @@ func (w *writer) add(appendFrames func(dst []byte) []byte, undos ...undo) (mustF
 	}
 	start := len(w.next.bytes)
 	w.next.bytes = appendFrames(w.next.bytes)
+	w.memory.Add(int64(len(w.next.bytes) - start))
 	for _, u := range undos {
 		w.next.undo = append(w.next.undo, undo{start + min(u.end, len(w.next.bytes)-start), u.run})
 	}
@@ -77,6 +81,7 @@ func (w *writer) flush() {
 				u.run()
 			}
 		}
+		w.memory.Add(-int64(len(out.bytes)))
 		clear(out.undo)
 		out.bytes, out.undo = out.bytes[:0], out.undo[:0]
 		outputs.Put(out)

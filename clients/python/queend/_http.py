@@ -94,11 +94,8 @@ class Connections:
         if isinstance(response, Error):
             _runtime.check()
             raise response
-        if response and response.status in (403, 429):
-            code = response.header("x-queen-code")
-            is_crowded_out = code == "overloaded" and way.lane == "lease"  # other calls may have filled the broker
-            if code == "not_multiplexed" or is_crowded_out:
-                return None
+        if response and response.status == 403 and response.header("x-queen-code") == "not_multiplexed":
+            return None
         return response
 
     def exchange(self, way: Way, method: str, path: str, body: bytes | None, seconds: float) -> Response:

@@ -49,7 +49,7 @@ class Link:
                 elif not self.is_mux:
                     self.relay.plain += data.count(b" HTTP/1.1\r\n")
                 elif self.relay.is_full and (frame := re.match(rb"(\d+) \d+ POST /api/v1/ack", data)):
-                    self.client.sendall(b'%b 0 429 [["x-queen-code","overloaded"]]\n' % frame[1])
+                    self.client.sendall(b'%b 0 403 [["x-queen-code","not_multiplexed"]]\n' % frame[1])
                     continue
                 self.broker.sendall(data)
         self.cut()

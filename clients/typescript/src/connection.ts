@@ -113,7 +113,7 @@ export class Connection {
         const isFinal = isHandled || !this.#mayPass(cause, previous);
         if (isFinal) throw hidesEffect ? new OutcomeUnknown(cause.message, { cause }) : cause;
       }
-      if (member === this.#members[0]) this.#members.push(this.#members.shift()!);
+      this.#leave(member);
       const left = deadline - performance.now();
       const isUnsafe = mayHaveEffect && request.once;
       if (left <= 0 || isUnsafe) throw new (mayHaveEffect ? OutcomeUnknown : Unavailable)(cause.message, { cause });
@@ -126,14 +126,22 @@ export class Connection {
 
   /** Makes one attempt that costs no connection. It returns undefined if that is not possible, or fails. */
   async tryMultiplexed<T>(request: Omit<Request, 'lane'>): Promise<T | undefined> {
-    const attempt = await this.#attempt(this.#members[0]!, { lane: 'none', ...request }, Infinity);
-    return 'value' in attempt ? (attempt.value as T) : undefined;
+    const member = this.#members[0]!;
+    const attempt = await this.#attempt(member, { lane: 'none', ...request }, Infinity);
+    if ('value' in attempt) return attempt.value as T;
+    if (attempt.mayHaveEffect && !request.signal?.aborted) this.#leave(member);
+    return undefined;
   }
 
   /** Returns a request for the member that has responded last, which the caller sends by itself. */
   async prepare(exchange: Exchange): Promise<PlainRequest> {
     const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
     return this.#members[0]!.prepare(exchange, token?.trim());
+  }
+
+  /** Turns to the next member, unless another request has done that. */
+  #leave(member: Member): void {
+    if (member === this.#members[0]) this.#members.push(this.#members.shift()!);
   }
 
   #mayPass({ status }: Refused, previous?: Error): boolean {
@@ -152,8 +160,9 @@ export class Connection {
     token = token?.trim();
     request.signal?.throwIfAborted();
     request.onSend?.();
-    const response = await (member.multiplex(request, token, silenceOf(request, deadline))
-      ?? this.#exchangeInLane(member, request, token, deadline));
+    const call = member.multiplex(request, token, silenceOf(request, deadline));
+    let response = call && await call;
+    if (!response || needsPlain(response)) response = await this.#exchangeInLane(member, request, token, deadline);
     if ('cause' in response) return response;
     for (const warning of response.warnings) this.warn(warning);
     if (request.beforeDecode) await request.beforeDecode(response.text);
@@ -165,6 +174,7 @@ export class Connection {
   ): Promise<Response | Failure> {
     if (request.lane === 'none') return { cause: new Error('no multiplexed connection is open'), mayHaveEffect: false };
     const lane = this.#lanes[request.lane ?? 'call'];
+    const hasWaited = lane.isFull; // the multiplexed connection may then have room again
     try {
       await lane.enter(Math.max(deadline - performance.now(), LEAST_PATIENCE_MS), request.signal);
     } catch (cause) {
@@ -174,11 +184,17 @@ export class Connection {
       request.signal?.throwIfAborted();
       request.onSend?.();
       const silenceMs = silenceOf(request, deadline);
-      return await (member.multiplex(request, token, silenceMs) ?? member.exchange(request, token, silenceMs));
+      const call = hasWaited ? member.multiplex(request, token, silenceMs) : undefined;
+      const response = call && await call;
+      return response && !needsPlain(response) ? response : await member.exchange(request, token, silenceMs);
     } finally {
       lane.leave();
     }
   }
+}
+
+function needsPlain(response: Response | Failure): boolean {
+  return 'headers' in response && response.headers['x-queen-code'] === 'not_multiplexed';
 }
 
 /** Returns how long an attempt waits for the broker. A member that hangs must leave time for the others. */

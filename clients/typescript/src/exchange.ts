@@ -10,8 +10,8 @@ export interface Exchange {
   body?: string;
   method?: 'DELETE';
   signal?: Signal;
-  /** The broker refuses its route on a multiplexed connection. */
-  plain?: boolean;
+  /** Its response may bring leased jobs, so after an abort a multiplexed connection still waits a little for it. */
+  claims?: boolean;
 }
 
 export const verbOf = ({ method, body }: Exchange) => method ?? (body === undefined ? 'GET' : 'POST');

@@ -7,6 +7,10 @@ export class Lane {
 
   constructor(private free: number) {}
 
+  get isFull(): boolean {
+    return this.free === 0;
+  }
+
   /** Resolves when the caller has a place, which it must leave again. It rejects after ms. */
   async enter(ms: number, signal?: Signal): Promise<void> {
     if (this.free > 0) return void this.free--;

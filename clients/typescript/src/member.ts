@@ -51,7 +51,6 @@ export class Member {
    * that connection is being opened.
    */
   multiplex(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> | undefined {
-    if (exchange.plain) return undefined;
     const mux = this.#mux;
     if (mux && mux.token === token && !mux.isRetired) return mux.send(exchange, silenceMs);
     if (this.#nextUpgrade === undefined) this.#nextUpgrade = 0; // a program that makes one request needs none

@@ -8,6 +8,8 @@ const MAX_CALLS = 512; // half of the broker's limit
 const MAX_BODY_BYTES = 64 << 10; // the broker's limit
 const MAX_PATH = 8192;
 const FLUSH_CALLS = 16; // the broker serves these while this process makes the next
+const MAX_UNSENT = 256 << 10; // more would hold up an ack or a renewal on a slow link
+const CLAIM_TICKS = 2;
 const TICK_MS = 250;
 const LINE_FEED = 10;
 
@@ -62,13 +64,14 @@ export class Mux {
   send(exchange: Exchange, silenceMs: number): Promise<Response | Failure> | undefined {
     const { path, body = '', signal } = exchange;
     const length = Buffer.byteLength(body);
-    if (this.#isRetired || this.#open.size >= MAX_CALLS || length > MAX_BODY_BYTES || path.length > MAX_PATH) return;
+    const isFull = this.#open.size >= MAX_CALLS || this.#socket.writableLength > MAX_UNSENT;
+    if (this.#isRetired || isFull || length > MAX_BODY_BYTES || path.length > MAX_PATH) return;
     const id = ++this.#lastId;
     this.#write(`${id} ${length} ${verbOf(exchange)} /api/v1${path}\n${body}`);
     this.#usedAt = this.#ticks;
     if (this.#awaited++ === 0) this.#socket.ref();
     return new Promise((resolve) => {
-      const forgetSignal = onAbort(signal, () => this.#giveUp(id, 'the request is aborted'));
+      const forgetSignal = onAbort(signal, () => this.#abort(id, exchange));
       this.#open.set(id, { resolve, forgetSignal, lastTick: this.#ticks + silenceMs / TICK_MS });
     });
   }
@@ -132,6 +135,12 @@ export class Mux {
     if (--this.#awaited > 0) return;
     if (this.#isRetired) this.#socket.destroy();
     else this.#socket.unref();
+  }
+
+  #abort(id: number, { claims }: Exchange): void {
+    if (!claims) return this.#giveUp(id, 'the request is aborted');
+    this.#write(`${id}\n`);
+    this.#open.get(id)!.lastTick = this.#ticks + CLAIM_TICKS;
   }
 
   /** The call stays open until the broker has responded, because it counts against the broker's limit. */

@@ -51,7 +51,7 @@ export async function startBroker(settings: Record<string, string> = {}): Promis
 async function advance(connection: Connection, advanceMs: number): Promise<void> {
   check('the time', advanceMs, COUNT);
   const body = JSON.stringify({ advanceMs });
-  await connection.send({ path: '/test/clock', body, has: 'now', once: true, plain: true });
+  await connection.send({ path: '/test/clock', body, has: 'now', once: true });
 }
 
 interface Drained {
@@ -70,7 +70,7 @@ async function drain(connection: Connection, all: (Worker | { timeoutMs?: number
   const failures = workers.map(({ done }) => done.then(() => new Promise<never>(() => {})));
   for (let left = Math.ceil(timeoutMs); ; left -= POLL_MS) {
     const body = JSON.stringify({ queues, timeoutMs: Math.min(left, POLL_MS) });
-    const draining = connection.send<Drained>({ path: '/test/drain', body, has: 'empty', once: true, plain: true });
+    const draining = connection.send<Drained>({ path: '/test/drain', body, has: 'empty', once: true });
     const { empty, busy } = await Promise.race([draining, ...failures]);
     if (empty) return;
     if (left <= POLL_MS) throw new Error(`after ${timeoutMs} ms, jobs still run or wait in ${busy.join(', ')}`);

@@ -198,7 +198,7 @@ export class Worker {
     let sent = 0;
     try {
       const popped = await connection.send<Popped | undefined>({
-        path, has: 'messages', mayBeEmpty: true, lane: 'pop', signal, deadline: Infinity,
+        path, has: 'messages', mayBeEmpty: true, lane: 'pop', claims: true, signal, deadline: Infinity,
         onSend: () => (sent = performance.now()),
         onRetry: this.#owner.report,
       });

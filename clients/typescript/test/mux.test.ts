@@ -130,6 +130,29 @@ test('a worker that has stopped takes no job', async (t) => {
   assert.equal((await handle.status()).state, 'waiting');
 });
 
+test('a worker that stops hands back the jobs of a response that is on its way', async (t) => {
+  const { queend, link, server } = await start(t);
+  const worker = queend.jobs('q').work(() => {});
+  await eventually(() => link.sent.includes('/pop/'));
+  link.broker.unpipe();
+  const handle = await new Queend({ url: server.url }).jobs('q').push(1);
+  await eventually(async () => (await handle.status()).state === 'running');
+  const stopping = worker.stop();
+  await eventually(() => /\n\d+\n/.test(link.sent)); // the cancel
+  link.broker.pipe(link.client);
+  await stopping;
+  assert.equal((await handle.status()).state, 'waiting');
+});
+
+test('a route that the connection does not carry gets a plain request', async (t) => {
+  const { server, keys } = await start(t);
+  await keys.put('k', 1, { ttlSeconds: 1000 });
+  for (let i = 0; i < 20; i++) await server.advance(49_000);
+  assert.equal((await keys.get('k'))?.value, 1);
+  await server.advance(49_000);
+  assert.equal(await keys.get('k'), undefined);
+});
+
 test('a call never uses the connection of another token', async (t) => {
   const secret = 'a secret of at least thirty-two bytes';
   const sign = (claims: object) => {
