@@ -136,18 +136,17 @@ func TestALongPollWhoseClientHasLeftBeforeItIsReadTakesNoMessage(t *testing.T) {
 func TestAWaitingPollWhoseClientLeavesDuringACommitTakesNoMessage(t *testing.T) {
 	withHangingSyncs(t, asItIs, func(h *testServer, awaitSync, resume func()) {
 		c, producer := h.mux(), h.mux()
-		c.send(getCall(1, popAutoAcked))
+		c.send(getCall(1, strings.Replace(popAutoAcked, "/q?", "/later?", 1)))
 		h.awaitParkedPops(1)
-		c.send(harness.CallFrame(2, "POST", "/api/v1/push", `{"items":[{"queue":"other","payload":1}]}`))
+		c.send(pushCall(2, "a"))
 		awaitSync()
 		c.hangUp()
 		time.Sleep(100 * time.Millisecond) // nothing shows when the hang-up has arrived
-		producer.send(pushCall(1, "a"))
+		producer.send(harness.CallFrame(1, "POST", "/api/v1/push", `{"items":[{"queue":"later","payload":"kept"}]}`))
 		time.Sleep(100 * time.Millisecond) // or when the poll has been woken
 		resume()
 		producer.expect(1, 201)
-		producer.hangUp()
-		h.expectStoredAfterAllConnections()
+		producer.ask(200, "GET", "/api/v1/pop/queue/later?wait=true&timeout=2000", "", "kept")
 	})
 }
 

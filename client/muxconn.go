@@ -132,8 +132,8 @@ func hasClaimed(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusOK && resp.Header.Get("X-Queen-Empty") == ""
 }
 
-// giveUp ends the wait for a call, which stays open until the broker has responded. If it has timed out, the connection may be
-// dead.
+// giveUp ends the wait for a call, which stays open until the broker has responded. If it has timed out, the
+// connection may be dead.
 func (c *muxConn) giveUp(id int, timedOut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

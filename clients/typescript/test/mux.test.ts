@@ -141,7 +141,7 @@ test('a worker that stops hands back the jobs of a response that is on its way',
   await eventually(() => /\n\d+\n/.test(link.sent)); // the cancel
   link.broker.pipe(link.client);
   await stopping;
-  assert.equal((await handle.status()).state, 'waiting');
+  assert.equal((await handle.status()).state, 'retrying');
 });
 
 test('a route that the connection does not carry gets a plain request', async (t) => {

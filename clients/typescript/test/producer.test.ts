@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { TLSSocket } from 'node:tls';
 import { Queend, startBroker } from 'queend';
 import { eventually, refuse, start } from './rig.js';
 
@@ -150,9 +150,15 @@ test('TLS needs the private authority', async (t) => {
   const { url, stop } = await startBroker({ QUEEN_TLS_CERT: cert, QUEEN_TLS_KEY: key });
   t.after(stop);
   const queue = new Queend({ url, ca: readFileSync(cert) }).queue('q');
-  const upgraded = t.mock.method(TLSSocket.prototype, 'write');
-  const isMultiplexed = () => upgraded.mock.calls.some(({ arguments: [text] }) => /^\d+ \d+ POST/.test(String(text)));
-  await eventually(() => queue.push(1).then(isMultiplexed));
+  let requests = 0;
+  const count = () => requests++;
+  subscribe('http.client.request.start', count);
+  t.after(() => unsubscribe('http.client.request.start', count));
+  await eventually(async () => { // until a push is multiplexed
+    const before = requests;
+    await queue.push(1);
+    return before > 0 && requests === before;
+  });
   const distrusting = new Queend({ url, timeoutMs: 0 });
   await assert.rejects(distrusting.queue('q').push(1), { name: 'Unavailable', message: /certificate/ });
 });
