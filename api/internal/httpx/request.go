@@ -190,7 +190,7 @@ func (r *Request) ClientGone() bool {
 		return r.LoopConn.HungUp()
 	}
 	if r.Call != nil {
-		return r.Call.hungUp() || transport.HungUp(r.Ctx.Conn()) // during a commit, nothing reads the connection
+		return r.Call.hungUp() || transport.ClosedByPeer(r.Ctx.Conn()) // nothing reads it during a commit
 	}
 	return transport.HungUp(r.Ctx.Conn()) || r.forwarderSilent()
 }

@@ -141,7 +141,7 @@ func (b *batch) respond(err error) {
 		}
 		leased = leased || a.leased
 	}
-	if leased && transport.HungUp(b.out.socket) { // a write would succeed, and so release no message (R11)
+	if leased && transport.ClosedByPeer(b.out.socket) { // a write would succeed, and so release no message (R11)
 		b.out.abort()
 	}
 	if len(b.frames) > 0 && b.out.add(func(dst []byte) []byte { return append(dst, b.frames...) }, undos...) {

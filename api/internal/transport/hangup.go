@@ -70,13 +70,18 @@ func (h *HangupWatcher) forget(token uint64) chan struct{} {
 
 // HungUp reports whether the peer of c has hung up, without consuming input. Unlike Watch, it
 // may miss a hang-up that follows unread bytes.
-func HungUp(c net.Conn) bool {
+func HungUp(c net.Conn) bool { return askSocket(c, platform.HungUp) }
+
+// ClosedByPeer is HungUp for a connection that often has unread bytes. It looks behind them.
+func ClosedByPeer(c net.Conn) bool { return askSocket(c, platform.ClosedByPeer) }
+
+func askSocket(c net.Conn, isGone func(fd int) bool) bool {
 	raw := descriptorOf(c)
 	if raw == nil {
 		return false
 	}
 	gone := false
-	err := raw.Control(func(fd uintptr) { gone = platform.HungUp(int(fd)) })
+	err := raw.Control(func(fd uintptr) { gone = isGone(int(fd)) })
 	return gone || err != nil
 }
 
