@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -336,6 +337,23 @@ func TestAnIdleConnectionIsClosedUnlessACallIsOpen(t *testing.T) {
 	polling.send(cancelCall(1))
 	polling.expect(1, 200, `"messages":[]`)
 	polling.expectEnd()
+}
+
+func TestAnOldConnectionTakesNoCallButAnswersThoseThatAreOpen(t *testing.T) {
+	t.Parallel()
+	var ahead atomic.Int64
+	h := served(t, func(c *Config) { c.Now = func() int64 { return time.Now().UnixMicro() + ahead.Load() } })
+	c := h.mux()
+	c.send(getCall(1, longPoll))
+	h.awaitParkedPops(1)
+	ahead.Store((5 * time.Minute).Microseconds())
+	c.send(pushCall(2, "refused"), pushCall(3, "refused"))
+	c.expect(0, 503, `"retry"`)
+	c.expect(2, 403, `"not_multiplexed"`)
+	c.expect(3, 403, `"not_multiplexed"`)
+	h.push("q", "plain")
+	assert.Assert(t, !strings.Contains(c.expect(1, 200, "plain").body, "refused"))
+	h.mux().ask(200, "GET", "/api/v1/whoami", "")
 }
 
 func TestAConnectionAndItsLongPollOutliveAChangeOfLeader(t *testing.T) {

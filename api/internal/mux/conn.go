@@ -23,6 +23,9 @@ const (
 	// readBytes is the most that is read at once, and so bounds a batch.
 	readBytes = 64 << 10
 
+	// maxAge is how long a connection takes calls. A proxy applies its rules, and chooses a member, only for a new one.
+	maxAge = 5 * time.Minute
+
 	// grace is how long a broker that is stopping still reads calls, which were sent before the client knew.
 	grace = 500 * time.Millisecond
 )
@@ -35,6 +38,7 @@ type conn struct {
 	out    writer
 	calls  pool
 	batch  batch          // only the reader uses it
+	expiry int64          // by the server's clock; 0 once the client has been told
 	served sync.WaitGroup // counts the goroutines that may write
 
 	mu       sync.Mutex
@@ -46,6 +50,7 @@ type conn struct {
 
 func newConn(s *httpx.Server, socket *transport.Conn, header *fasthttp.RequestHeader) *conn {
 	c := &conn{server: s, socket: socket, header: header, open: map[int]*call{}}
+	c.expiry = s.Now() + maxAge.Microseconds()
 	c.out.init(socket, s.Reads.NewShare())
 	c.batch.server, c.batch.out, c.batch.memory = s, &c.out, s.Reads.NewShare()
 	return c
@@ -162,7 +167,10 @@ func (c *conn) begin(h *head, in *bufio.Reader) error {
 		err = net.ErrClosed
 	}
 	switch {
-	case err != nil, c.batch.try(call):
+	case err != nil:
+	case c.server.Now() >= c.expiry:
+		c.refuseAsOld(h.id)
+	case c.batch.try(call):
 	case c.admit(call):
 		call.start <- struct{}{}
 		return nil
@@ -175,6 +183,20 @@ func (c *conn) begin(h *head, in *bufio.Reader) error {
 	}
 	c.calls.put(call)
 	return err
+}
+
+var (
+	errOld     = &engine.Refusal{Code: engine.CodeRetry, Text: "the connection has reached its age; open another"}
+	errTooLate = &engine.Refusal{Code: httpx.CodeNotMultiplexed, Text: "the connection is old; send a plain request"}
+)
+
+func (c *conn) refuseAsOld(id int) {
+	c.batch.end()
+	if c.expiry != 0 {
+		c.expiry = 0
+		c.refuse(0, errOld)
+	}
+	c.refuse(id, errTooLate)
 }
 
 func (c *conn) isOpen(id int) bool {
