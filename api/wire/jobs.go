@@ -14,6 +14,7 @@ const (
 	JobWaiting   JobState = "waiting"
 	JobRunning   JobState = "running"
 	JobRetrying  JobState = "retrying" // it was delivered, and will be again
+	JobSuspended JobState = "suspended" // it sleeps, or waits for an event or its children
 	JobCompleted JobState = "completed"
 	JobFailed    JobState = "failed" // it has no retries left
 	JobExpired   JobState = "expired"
@@ -24,7 +25,7 @@ const (
 
 // Final reports whether a job in this state runs again only after a seek or a replay.
 func (s JobState) Final() bool {
-	return !slices.Contains([]JobState{"", JobScheduled, JobWaiting, JobRunning, JobRetrying}, s)
+	return !slices.Contains([]JobState{"", JobScheduled, JobWaiting, JobRunning, JobRetrying, JobSuspended}, s)
 }
 
 // Job is what the broker knows of a job. What it does not know is zero.
