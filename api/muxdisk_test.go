@@ -45,13 +45,15 @@ func TestAPowerCutLosesNoCallThatWasAnswered(t *testing.T) {
 			return got
 		}
 		const job = "/jobs/q/j"
-		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1}]}`, job, `"waiting"`)
+		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1,"preset":"jobs"}]}`, job, `"waiting"`)
 		popped := f("GET", "/pop/queue/q", "", job, `"running"`)
 		var lease struct{ LeaseID, PartitionID string }
 		assert.NilError(t, json.Unmarshal([]byte(popped.body), &lease))
 		held := `"leaseId":"` + lease.LeaseID + `"`
 		f("POST", job+"/progress", `{`+held+`,"progress":"half"}`, job, "half")
 		f("POST", job+"/log", `{`+held+`,"lines":["noted"]}`, job+"?history=true", "noted")
+		f("POST", job+"/steps", `{`+held+`,"sequence":1,"kind":"step","name":"paid"}`, job+"/journal", "paid")
+		f("POST", job+"/events", `{"name":"approved"}`, job+"/journal", "approved")
 		f("POST", "/ack", `{`+held+`,"transactionId":"j","partitionId":"`+lease.PartitionID+`"}`, job, `"completed"`)
 		f("POST", "/transaction",
 			`{"operations":[{"type":"push","items":[{"queue":"q","transactionId":"next","payload":1}]}]}`,

@@ -305,6 +305,23 @@ var routeCases = map[string]routeCase{
 		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","lines":["a"]}`, unaudited: "traffic",
 		doc: operation{id: "jobLog"},
 	},
+	"POST /api/v1/jobs/:queue/:txn/steps": {
+		level: "RW", scope: refusesOther, unaudited: "traffic", doc: operation{id: "jobStep"},
+		body: `{"leaseId":":leaseId","sequence":1,"kind":"step","name":"a"}`,
+	},
+	"POST /api/v1/jobs/:queue/:txn/suspend": {
+		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId"}`, unaudited: "traffic",
+		doc: operation{id: "suspendJob"},
+	},
+	"POST /api/v1/jobs/:queue/:txn/restart": {
+		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","payload":1}`, unaudited: "traffic",
+		doc: operation{id: "restartJob"},
+	},
+	"POST /api/v1/jobs/:queue/:txn/events": {
+		level: "WO", scope: refusesOther, body: `{"name":"a"}`, unaudited: "traffic", doc: operation{id: "jobEvent"},
+	},
+	"GET /api/v1/jobs/:queue/:txn/journal":  {level: "RO", scope: refusesOther, doc: operation{id: "jobJournal"}},
+	"GET /api/v1/jobs/:queue/:txn/children": {level: "RO", scope: refusesOther, doc: operation{id: "jobChildren"}},
 	"GET /api/v1/jobs": {
 		level: "RO", scope: hidesOther, query: "id=leased", doc: operation{id: "findJobs"},
 	},

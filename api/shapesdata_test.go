@@ -46,6 +46,7 @@ type poppedMessage struct {
 	Lease       string     `json:"leaseId"`
 	Group       string     `json:"consumerGroup"`
 	Attempt     int        `json:"deliveryAttempt"`
+	Journal     bool       `json:"journal,omitempty"`
 	Headers     object     `json:"headers,omitempty"`
 	OriginalID  string     `json:"originalId,omitempty"`
 	OriginalTxn string     `json:"originalTransactionId,omitempty"`

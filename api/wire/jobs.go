@@ -13,7 +13,7 @@ const (
 	JobScheduled JobState = "scheduled" // it is delayed, or its timer has not fired
 	JobWaiting   JobState = "waiting"
 	JobRunning   JobState = "running"
-	JobRetrying  JobState = "retrying" // it was delivered, and will be again
+	JobRetrying  JobState = "retrying"  // it was delivered, and will be again
 	JobSuspended JobState = "suspended" // it sleeps, or waits for an event or its children
 	JobCompleted JobState = "completed"
 	JobFailed    JobState = "failed" // it has no retries left

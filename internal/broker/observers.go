@@ -12,6 +12,7 @@ type observers struct{ b *Broker }
 func (o observers) QueueChanging(q *state.Queue) {
 	o.b.delivery.QueueChanging(q)
 	o.b.capacity.QueueChanging(q)
+	o.b.Jobs.Endings.QueueChanging(q)
 	o.b.Timers.BacklogChanging(q)
 }
 
@@ -43,6 +44,7 @@ func (o observers) PartitionRemoving(p *state.Partition) {
 	o.b.delivery.PartitionRemoving(p)
 	o.b.Streams.PartitionRemoving()
 	o.b.Jobs.Watches.Changed(p, "", 0, p.End)
+	o.b.Jobs.Endings.Passed(p, 0, p.End)
 }
 
 func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.PartitionPacking(p) }
@@ -58,6 +60,7 @@ func (o observers) Appended(p *state.Partition, n int) {
 func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 	o.b.Traffic.NoteRemoved(p, from)
 	o.b.Jobs.Watches.Changed(p, "", from, p.Start)
+	o.b.Jobs.Endings.Passed(p, from, p.Start)
 	if p.Empty() {
 		o.b.retention.Watch(p)
 	}
@@ -84,6 +87,7 @@ func (o observers) groupsChanged(q *state.Queue) {
 	o.b.retention.GroupsChanged(q)
 	o.b.capacity.GroupsChanged(q)
 	o.b.Jobs.Watches.GroupsChanged(q)
+	o.b.Jobs.Endings.QueueChanging(q)
 	o.b.Timers.BacklogChanging(q)
 }
 
@@ -110,6 +114,7 @@ func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *s
 	o.b.delivery.CursorChanged(p, g, old, cur)
 	o.b.Losses.CursorChanged(p, g, old, cur)
 	o.b.Jobs.Watches.CursorChanged(p, g, old, cur)
+	o.b.Jobs.Endings.CursorChanged(p, old, cur)
 }
 
 func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, right *state.JobSpan) {
@@ -123,6 +128,7 @@ func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []
 
 func (o observers) JobsChanged(p *state.Partition, g *state.Group, changes []state.JobSpan, finished int64) {
 	o.b.Jobs.Watches.JobsChanged(p, g, changes)
+	o.b.Jobs.Endings.JobsChanged(p, changes)
 	o.b.delivery.JobsChanged(p, g, finished)
 }
 
@@ -135,6 +141,7 @@ func (o observers) DeadLetterAdded(l *state.DeadLetter) {
 func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
 	traffic.NoteChange(l.Queue)
 	o.b.retention.DeadLettersChanged(l.Queue)
+	o.b.Jobs.Endings.Changed(l.Queue.ID, state.Address{Partition: l.Partition, Offset: l.Offset})
 }
 
 func (o observers) FlagsChanged() {
@@ -147,8 +154,16 @@ func (o observers) TimerAdded(t *state.Timer) {
 	o.b.Jobs.Watches.TimerChanged(t.Key)
 }
 
-func (o observers) TimerRemoved(key state.Key) { o.b.Jobs.Watches.TimerChanged(key) }
+func (o observers) TimerRemoved(key state.Key) {
+	o.b.Jobs.Watches.TimerChanged(key)
+	o.b.Jobs.Endings.TimerRemoved(key)
+}
 
-func (o observers) Cancelled(key *state.AnnotationKey) { o.b.Jobs.Watches.Cancelled(key) }
+func (o observers) Cancelled(key *state.AnnotationKey) {
+	o.b.Jobs.Watches.Cancelled(key)
+	o.b.Jobs.Endings.Changed(key.Queue, key.At)
+}
+
+func (o observers) RunPlaced(run *state.Run) { o.b.Jobs.Endings.Placed(run) }
 
 func (o observers) ClockStepped() { o.b.Timers.ClockStepped() }

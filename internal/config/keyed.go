@@ -39,6 +39,8 @@ var keyedSettings = []Setting{
 		set: between(1, maxValueBytes, func(c *Config) *int { return &c.Broker.TimersMaxPayloadBytes })},
 	{Name: "QUEEN_TIMERS_MAX_OPS_PER_CALL", Default: "256", Effect: "operations in one timer call, at most 65536",
 		set: between(1, maxOpsPerCall, func(c *Config) *int { return &c.Broker.TimersMaxOps })},
+	{Name: "QUEEN_SKIP_SLEEPS", Default: "false", Effect: "for tests: every sleep of a job is over at once",
+		set: toggle(func(c *Config) *bool { return &c.Broker.SkipSleeps })},
 	{Name: "QUEEN_SWEEPER_MAX_ATTEMPTS", Default: "5", Effect: "failed attempts to fire after which a timer becomes a dead letter, at most 1000",
 		set: between(1, maxAttempts, func(c *Config) *int64 { return &c.Broker.TimersMaxAttempts })},
 }

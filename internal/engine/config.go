@@ -83,6 +83,7 @@ type Config struct {
 	// The calls that each tenant may make to the key-value store, locks and timers.
 	KVReadRate, KVWriteRate, KVTxnWriteRate Rate
 
+	SkipSleeps            bool  // QUEEN_SKIP_SLEEPS
 	TimersHorizonSeconds  int64 // QUEEN_TIMERS_MAX_HORIZON_S, 0: 90 days
 	TimersMaxPayloadBytes int   // QUEEN_TIMERS_MAX_PAYLOAD_BYTES, 0: 1 MiB
 	TimersMaxOps          int   // QUEEN_TIMERS_MAX_OPS_PER_CALL, 0: 256

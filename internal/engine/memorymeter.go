@@ -25,7 +25,7 @@ const (
 
 // growth counts the entities that have been added. The state lock guards it.
 type growth struct {
-	timers, notes, deadLetters, labels, partitions, unpacked gauge
+	timers, notes, runs, deadLetters, labels, partitions, unpacked gauge
 
 	rises     int64 // the sum of the rises of those
 	uncounted int   // bytes of records
@@ -49,7 +49,7 @@ func (g *growth) count(s *state.State) int64 {
 	g.rises += max(created, unpacked) // a new partition is in both
 	g.rises += g.timers.rise(s.Timers.Len()) + g.notes.rise(s.JobAnnotations.Len()) +
 		g.deadLetters.rise(len(s.DeadLetters))
-	g.rises += g.labels.rise(len(s.Labels))
+	g.rises += g.labels.rise(len(s.Labels)) + g.runs.rise(s.Runs.Len())
 	return g.rises + s.CursorsAdded + int64(s.LastQueue) + int64(s.LastGroup)
 }
 

@@ -51,6 +51,7 @@ const (
 	TaskTimeouts        // fail the leases that have reached maxRunSeconds
 	TaskErase           // remove what an erasure matches, and rewrite the objects with it
 	TaskScrub           // take that out of the files
+	TaskRuns            // report the ends of children, and cancel descendants
 
 	// Only a cluster member has these.
 	TaskReplica         // load the state, apply the leader's records, and take the lead
@@ -72,7 +73,7 @@ var taskNames = [taskCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
 	"dedup_index", "overflow", "timers", "backup_log", "backup_base", "backup_check", "offload", "object_cleanup",
 	"object_read", "object_cache", "wheel", "ephemeral", "clock", "key_check", "timer_compaction", "redrive", "sweep",
-	"losses", "gauges", "memory_check", "pack", "timeouts", "erase", "scrub",
+	"losses", "gauges", "memory_check", "pack", "timeouts", "erase", "scrub", "runs",
 	"replica", "digest", "raft_tick", "raft_encode", "raft_write", "raft_read", "raft_cleanup",
 	"raft_measure", "snapshot_send", "snapshot_receive",
 }

@@ -191,8 +191,9 @@ func (r *reader) takeOut(rec *state.Record, g *state.Group, p *state.Partition, 
 func (r *reader) cancelTimers(rec *state.Record, all []status, timers []state.ScheduledJob) {
 	isShown := slices.ContainsFunc(all, func(v status) bool { return v.timer != nil })
 	for i := range timers {
-		switch t := &timers[i]; {
-		case r.scope.Group != "":
+		t := &timers[i]
+		switch _, isRun := r.State.RunOfTimer(t.Key); {
+		case r.scope.Group != "" && !isRun: // a run is the job of one group anyway
 			rec.Add(&state.AnnotationSet{JobAnnotation: state.JobAnnotation{
 				AnnotationKey: timerCancelKey(all[0].group, t), Time: rec.Timestamp, ID: t.Message.ID,
 				TxnID: string(t.JobID()),

@@ -32,15 +32,15 @@ func (svc *Service) Count(ctx context.Context, scope Scope) (Counts, error) {
 	err := r.plan(func() (err error) {
 		g, err = r.groupOfQueue()
 		if err == nil {
-			r.scope.Group = g.Name
+			r.scope.Group, counts.Jobs[Suspended] = g.Name, r.State.Suspended[r.queueKey()]
 		}
 		return err
 	})
 	if err != nil {
 		return Counts{}, err
 	}
-	scheduled, err := svc.timers.Count(ctx, scope.Tenant, scope.Queue, "")
-	counts.Jobs[Scheduled] = int64(scheduled)
+	timers, err := svc.timers.Count(ctx, scope.Tenant, scope.Queue, "")
+	counts.Jobs[Scheduled] = max(int64(timers)-counts.Jobs[Suspended], 0)
 	if err == nil && r.queue != nil {
 		err = cmp.Or(r.countPending(g, counts.Jobs), r.countFinished(g, &counts))
 	}

@@ -36,7 +36,13 @@ type LogLine struct {
 
 // addHistory reads the entries about the attempts of a job, at all its messages.
 func (r *reader) addHistory(v *status) {
-	if v.timer != nil || !r.Ready {
+	if !r.Ready {
+		return
+	}
+	if v.timer != nil {
+		if run, found := r.runOf(v); found && v.timer.Wakes {
+			v.history = r.historyUpTo(v.group, outcome.Job{At: run.At})
+		}
 		return
 	}
 	replays := r.Replays(v.group, r.firstOf(v.group, v.subject.Job))
@@ -47,7 +53,7 @@ func (r *reader) addHistory(v *status) {
 	for _, job := range replays[max(len(replays)-outcome.MaxAttempts, 0):] {
 		job = r.restoredCopy(job)
 		for _, one := range append(r.Originals(v.group.Queue, job), job) {
-			v.history = append(v.history, r.historyOf(v.group, one)...)
+			v.history = append(v.history, r.historyUpTo(v.group, one)...)
 		}
 	}
 	last := outcome.Entry{Started: v.StartedAt, Attempts: v.Attempts, Worker: v.Worker}
@@ -62,6 +68,14 @@ func (r *reader) addHistory(v *status) {
 		return
 	}
 	v.history = append(v.history, last)
+}
+
+// historyUpTo is historyOf for a message, and for those that its job had before it was suspended.
+func (r *reader) historyUpTo(g *state.Group, job outcome.Job) (all []outcome.Entry) {
+	for _, one := range append(r.BeforeSuspensions(g.Queue, job), job) {
+		all = append(all, r.historyOf(g, one)...)
+	}
+	return all
 }
 
 // historyOf returns the entries about the attempts at one message.

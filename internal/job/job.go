@@ -14,6 +14,16 @@
 //	cancel.go, retry.go, progress.go
 //	export.go, import.go the outcomes in an export
 //	sweep.go             removing the annotations and links that are no longer needed
+//
+// A job with steps also has a state.Run, and a journal (package journal). docs/rules/step-rules.md has the rules W1 to
+// W9.
+//
+//	run.go                    finding the run of a job, and appending to its journal
+//	steps.go, children.go     what a worker records
+//	suspend.go, event.go      waiting, and what ends it
+//	journal.go, rewrite.go    reading a journal, and replacing it
+//	endings.go, endruns.go    noticing that a run has ended, and telling its parent and its children
+//	journalspace.go           freeing the space of journals
 package job
 
 import (
@@ -42,6 +52,7 @@ type Service struct {
 	timers      *timer.Service
 
 	Watches watches // the state lock guards it
+	Endings *endings
 	sweeper sweeper
 }
 
@@ -52,7 +63,7 @@ func New(
 ) *Service {
 	return &Service{
 		engine: e, state: e.State, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters, timers: timers,
-		Watches: newWatches(),
+		Watches: newWatches(), Endings: newEndings(e),
 	}
 }
 
@@ -65,6 +76,7 @@ const (
 	Waiting   State = "waiting"
 	Running   State = "running"
 	Retrying  State = "retrying"
+	Suspended State = "suspended"
 	Completed State = "completed"
 	Failed    State = "failed"
 	Expired   State = "expired"
@@ -74,12 +86,18 @@ const (
 )
 
 // States lists them in the order of a job's life.
-var States = []State{Scheduled, Waiting, Running, Retrying, Completed, Failed, Expired, Cancelled, Skipped, Done}
+var States = []State{
+	Scheduled, Waiting, Running, Retrying, Suspended, Completed, Failed, Expired, Cancelled, Skipped, Done,
+}
+
+// continued is the state of a message whose job has been suspended. It is no state of a job, because that has gone on
+// as a timer.
+const continued State = "continued"
 
 // Final reports whether only an operator can make the job run again.
 func (s State) Final() bool { return slices.Index(States, s) >= slices.Index(States, Completed) }
 
-func (s State) unfinished() bool { return s != "" && !s.Final() }
+func (s State) unfinished() bool { return s != "" && s != continued && !s.Final() }
 
 // Scope names a queue, and the group whose view counts.
 type Scope struct {

@@ -81,7 +81,7 @@ func (svc *Service) List(ctx context.Context, q ListQuery) (Page, error) {
 	}
 	l := &lister{reader: svc.newReader(ctx, q.Scope), state: q.State, sources: sourcesOf[q.State]}
 	defer l.release()
-	if q.State == Scheduled {
+	if q.State == Scheduled || q.State == Suspended {
 		return l.listTimers(&q)
 	}
 	var err error
@@ -167,7 +167,7 @@ func (l *lister) examineSome(n int) (statuses []status, err error) {
 	return statuses, err
 }
 
-// listTimers is List for scheduled jobs, the next one first.
+// listTimers is List for scheduled or suspended jobs, the next one first.
 func (l *lister) listTimers(q *ListQuery) (Page, error) {
 	query := timer.Query{Tenant: q.Tenant, Queue: q.Queue, ByDue: true, After: q.After, Limit: q.Limit}
 	timers, next, err := l.svc.timers.Select(l.ctx, query)
@@ -190,12 +190,12 @@ func (l *lister) statusOfTimers(timers []state.Timer) (statuses []status, err er
 	g, err := l.groupOfQueue()
 	for i := 0; i < len(timers) && err == nil; i++ {
 		now, pending := l.State.Timers.Get(timers[i].Key)
-		if !pending {
+		if !pending || now.Wakes != (l.state == Suspended) {
 			continue
 		}
 		if t, found := l.LoadTimer(now); found {
 			statuses = append(statuses, l.statusOfTimer(g, &t))
 		}
 	}
-	return slices.DeleteFunc(statuses, func(v status) bool { return v.State != Scheduled }), err
+	return slices.DeleteFunc(statuses, func(v status) bool { return v.State != l.state }), err
 }

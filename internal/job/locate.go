@@ -80,6 +80,9 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 	if timers := r.timersOf(wanted); len(timers) > 0 {
 		return r.statusOfTimer(g, &timers[0])
 	}
+	if v.State == continued { // and its timer has been removed without a record
+		v.State = Done
+	}
 	if v.State == "" {
 		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
 	}

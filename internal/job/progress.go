@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
@@ -46,31 +47,42 @@ type heldJob struct {
 func (svc *Service) changeHeld(
 	ctx context.Context, named *Report, change func(*reader, *heldJob) error,
 ) (cancelled bool, err error) {
-	lease, err := queend.ParseID(named.Lease)
-	if err != nil {
-		return false, badRequest("leaseId must be that of the pop which has delivered the job")
-	}
 	r := svc.newReader(ctx, named.Scope)
 	defer r.release()
 	err = r.plan(func() error {
-		held := r.findHeld(&named.Ref, lease, false)
-		if len(held) == 0 && r.Ready {
-			held = r.findHeld(&named.Ref, lease, true)
+		held, err := r.held(named)
+		if err != nil || !r.Ready {
+			return err
 		}
-		switch {
-		case !r.Ready:
-			return nil
-		case len(held) == 0:
-			svc.engine.CommitWithTime(svc.engine.Begin()) // the lease may have expired
-			return conflict("invalid or expired lease: it does not hold the job %.200q", named.ID)
-		case len(held) > 1:
-			return badRequest("the lease holds %.200q in several partitions, so partition must name one", named.ID)
-		}
-		cancelled = r.State.IsCancelled(held[0].Partition, held[0].Group, held[0].offset)
-		return change(r, &held[0])
+		cancelled = r.State.IsCancelled(held.Partition, held.Group, held.offset)
+		return change(r, held)
 	})
 	return cancelled, cmp.Or(svc.engine.AwaitAll(ctx), err)
 }
+
+// held returns the job that a worker names, if its lease still holds that.
+func (r *reader) held(named *Report) (*heldJob, error) {
+	lease, err := queend.ParseID(named.Lease)
+	if err != nil {
+		return nil, badRequest("leaseId must be that of the pop which has delivered the job")
+	}
+	held := r.findHeld(&named.Ref, lease, false)
+	if len(held) == 0 && r.Ready {
+		held = r.findHeld(&named.Ref, lease, true)
+	}
+	switch {
+	case !r.Ready:
+		return nil, nil
+	case len(held) == 0:
+		r.svc.engine.CommitWithTime(r.svc.engine.Begin()) // the lease may have expired
+		return nil, conflict("invalid or expired lease: it does not hold the job %.200q", named.ID)
+	case len(held) > 1:
+		return nil, badRequest("the lease holds %.200q in several partitions, so partition must name one", named.ID)
+	}
+	return &held[0], nil
+}
+
+func (h *heldJob) job() outcome.Job { return outcome.JobAt(h.Partition, h.offset, h.txn) }
 
 func (r *reader) setProgress(held *heldJob, progress []byte) error {
 	at := state.Address{Partition: held.Partition.ID, Offset: held.offset}

@@ -319,6 +319,9 @@ func (svc *Service) OfMessage(ctx context.Context, scope Scope, partition queend
 	jobs := make([]Job, len(all))
 	for i := range all {
 		all[i].Progress, all[i].Result = nil, nil
+		if all[i].State == continued {
+			all[i].State = Suspended
+		}
 		jobs[i] = r.present(&all[i])
 	}
 	return jobs, err

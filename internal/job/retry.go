@@ -12,7 +12,7 @@ import (
 )
 
 // Retry makes a scheduled or retrying job due now, and replays one that is a dead letter to its own group (J7).
-// producer is the subject of the caller's token.
+// It wakes one that is suspended (W8). producer is the subject of the caller's token.
 func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *string) (Job, error) {
 	r := svc.newReader(ctx, scope)
 	defer r.release()
@@ -22,16 +22,24 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 		if err == nil && r.Ready && v.State == Retrying {
 			r.endDelay(&v)
 		}
+		if err == nil && r.Ready && v.State == Suspended {
+			r.hurry(&v)
+		}
 		return err
 	})
+	return r.finishRetry(&ref, &v, producer, err)
+}
+
+// finishRetry revives a job unless the plan before has ended with an error, and returns it.
+func (r *reader) finishRetry(ref *Ref, v *status, producer *string, err error) (Job, error) {
 	if err == nil {
-		err = r.revive(&v, producer)
+		err = r.revive(v, producer)
 	}
 	if err != nil {
-		return Job{}, cmp.Or(svc.engine.AwaitAll(ctx), err)
+		return Job{}, cmp.Or(r.svc.engine.AwaitAll(r.ctx), err)
 	}
 	r.scope.Group = v.Group
-	jobs, err := r.afterChange(&ref)
+	jobs, err := r.afterChange(ref)
 	if err != nil {
 		return Job{}, err
 	}
@@ -57,11 +65,11 @@ func (r *reader) revive(v *status, producer *string) error {
 	switch {
 	case v.State == Retrying:
 		return nil
-	case v.State == Scheduled:
+	case v.timer != nil && !v.State.Final():
 		if err := outcome.CheckOnce(v.timer); err != nil {
 			return err
 		}
-		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.Timer)
+		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.timer.Name)
 		return ignoreGone(err)
 	case !v.DeadLetter.IsZero():
 		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0}
@@ -70,7 +78,8 @@ func (r *reader) revive(v *status, producer *string) error {
 	case v.State == Failed:
 		return conflict("the job has failed, but has no dead letter to replay")
 	}
-	return conflict("the job is %s; only one that is scheduled, retrying or a dead letter can be retried", v.State)
+	return conflict("the job is %s; only one that is scheduled, retrying, suspended or a dead letter can be retried",
+		v.State)
 }
 
 // ignoreGone drops the refusal that follows if another request was first. The response shows what that has done.

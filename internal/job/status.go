@@ -134,6 +134,7 @@ func (v *status) progressKey() state.AnnotationKey {
 var endStates = map[outcome.Kind]State{
 	outcome.Completed: Completed, outcome.Filed: Failed, outcome.Dropped: Failed, outcome.Expired: Expired,
 	outcome.Cancelled: Cancelled, outcome.Skipped: Skipped, outcome.Unknown: Done, outcome.Replayed: Done,
+	outcome.Suspended: continued,
 }
 
 // addEnd reads the recorded end of a message that its group has passed. p is nil if its partition is gone.
@@ -269,6 +270,9 @@ func (r *reader) statusOfTimer(g *state.Group, t *state.ScheduledJob) status {
 		Error: t.LastError, CreatedAt: t.Created, NextAttemptAt: t.FiresAt(r.State.Clock.Offset()),
 		UnknownGroup: isUnknown(g),
 	}}
+	if t.Wakes {
+		v.State, v.Timer = Suspended, ""
+	}
 	if r.payloads {
 		v.Payload = timer.PayloadOf(&t.Message)
 	}

@@ -30,7 +30,7 @@ type sweeper struct {
 var noteKinds = [...]state.AnnotationKind{state.Progress, state.Cancellation, state.TimerCancellation}
 
 // Sweep examines some annotations of each kind, and goes on while it finds many that are no longer needed. Now and then
-// it trims the links too.
+// it trims the links and the journals too.
 func (svc *Service) Sweep() {
 	s := &svc.sweeper
 	s.running.Lock()
@@ -53,6 +53,9 @@ func (svc *Service) Sweep() {
 	for _, hidden := range outcomeQueue {
 		if err := svc.trimLinks(hidden); err != nil && !svc.engine.Tasks.Stopping() {
 			svc.engine.Tasks.LogFailure(slog.LevelError, "jobs: reading the links of replays failed", err)
+		}
+		if err := svc.freeJournals(hidden); err != nil && !svc.engine.Tasks.Stopping() {
+			svc.engine.Tasks.LogFailure(slog.LevelError, "jobs: compacting journals failed", err)
 		}
 	}
 }

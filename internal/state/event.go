@@ -73,6 +73,8 @@ const (
 	kindEndsRecorded
 	kindReadersSet
 	kindGroupRenamed
+	kindRunSet
+	kindRunGone
 )
 
 // firstNewKind is the first kind of the latest data format.
@@ -136,6 +138,8 @@ var eventKinds = [...]struct {
 	kindEndsRecorded:   {"endsRecorded", func() Event { return new(EndsRecorded) }},
 	kindReadersSet:     {"readersSet", func() Event { return new(ReadersSet) }},
 	kindGroupRenamed:   {"groupRenamed", func() Event { return new(GroupRenamed) }},
+	kindRunSet:         {"runSet", func() Event { return new(RunSet) }},
+	kindRunGone:        {"runGone", func() Event { return new(RunGone) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -62,6 +62,9 @@ type Observer interface {
 	// Cancelled reports a new annotation of Cancellation.
 	Cancelled(*AnnotationKey)
 
+	// RunPlaced reports that a run is at another message than before.
+	RunPlaced(*Run)
+
 	DeadLetterAdded(*DeadLetter)
 	DeadLetterRemoved(*DeadLetter)
 	FlagsChanged()
@@ -104,6 +107,7 @@ func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
 func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
 func (noObserver) Cancelled(*AnnotationKey)                           {}
+func (noObserver) RunPlaced(*Run)                                     {}
 func (noObserver) FlagsChanged()                                      {}
 func (noObserver) TimerRemoved(Key)                                   {}
 func (noObserver) TimerAdded(*Timer)                                  {}

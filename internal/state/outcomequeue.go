@@ -20,6 +20,9 @@ const outcomeMark = "\x00outcome"
 // needs its link for as long as it takes.
 const LinkContent = "replayed"
 
+// JournalContent begins the names of those with the journals of runs, which retention leaves to package job too.
+const JournalContent = "journal-"
+
 // OutcomeQueueKey returns the key of the hidden queue with the outcomes of a queue.
 func OutcomeQueueKey(owner queend.QueueID) QueueKey {
 	key := QueueKey{Name: HistoryQueue}
@@ -50,6 +53,11 @@ func SplitOutcomePartitionName(name string) (content, group string) {
 // HoldsLinks reports whether the partition is a LinkContent.
 func (p *Partition) HoldsLinks() bool {
 	return p.Queue.OutcomeOwner() != 0 && strings.HasPrefix(p.Name, LinkContent+"/")
+}
+
+// HoldsJournals reports whether the partition is a JournalContent.
+func (p *Partition) HoldsJournals() bool {
+	return p.Queue.OutcomeOwner() != 0 && strings.HasPrefix(p.Name, JournalContent)
 }
 
 // NeedsOutcomePartition reports whether the partition is an outcome partition of an existing group. That must stay even

@@ -17,6 +17,7 @@ func (s *State) BeginSnapshot() (entries []byte) {
 	s.Rows.cut()
 	s.Timers.cut()
 	s.JobAnnotations.cut()
+	s.Runs.cut()
 	var e codec.Encoder
 	s.snapshotGlobals(&e)
 	return e.Buf
@@ -41,6 +42,7 @@ func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (r
 	s.JobAnnotations.walk(w, full, func(n JobAnnotation) Event { return &AnnotationSet{n} }, func(k Key) Event {
 		return &AnnotationGone{annotationKeyOf(k)}
 	})
+	s.Runs.walk(w, full, func(r Run) Event { return &RunSet{r} }, func(k Key) Event { return &RunGone{runKeyOf(k)} })
 	for len(s.tracker.flowKeys)+len(s.tracker.jobs) > 0 { // any pause may add some
 		w.flowKeys()
 		w.jobs()
@@ -55,6 +57,7 @@ func (s *State) EndSnapshot(saved bool) {
 	s.Rows.finish(saved)
 	s.Timers.finish(saved)
 	s.JobAnnotations.finish(saved)
+	s.Runs.finish(saved)
 }
 
 // walk saves the entities that no event has touched since the snapshot began.

@@ -28,6 +28,7 @@ type State struct {
 	Rows           Table[Row]
 	Timers         Table[Timer]
 	JobAnnotations Table[JobAnnotation]
+	Runs           Table[Run]
 	Objects        ObjectTable
 	Switches       Switches
 	Clock          Clock
@@ -56,13 +57,15 @@ type State struct {
 	CursorsAdded    int64                        // since the start, for the memory gate
 	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
-	cancels         map[queend.PartitionID]int   // how many annotations of Cancellation each partition has
-	delayed, named  firingOrder                  // the timers in firing order, without and with Timer.Named
-	timerJobs       tree[hashedTimer]            // the timers by JobHash
-	seed            maphash.Seed                 // the hash seed of publicIDs and Queue.ByName; it affects no result
-	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
-	unindexed       []*Partition                 // partitions with ids that are not in TailIDs yet, see IndexStep
-	TailBytes       atomic.Int64                 // size of all tails; may be read without the lock
+	Suspended       map[QueueKey]int64           // how many timers of each queue have Timer.Wakes
+	runIndex        runIndex
+	cancels         map[queend.PartitionID]int // how many annotations of Cancellation each partition has
+	delayed, named  firingOrder                // the timers in firing order, without and with Timer.Named
+	timerJobs       tree[hashedTimer]          // the timers by JobHash
+	seed            maphash.Seed               // the hash seed of publicIDs and Queue.ByName; it affects no result
+	TailIDs         dedup.Table                // hashes of the transaction ids that are in no segment yet
+	unindexed       []*Partition               // partitions with ids that are not in TailIDs yet, see IndexStep
+	TailBytes       atomic.Int64               // size of all tails; may be read without the lock
 	tracker         dirtyTracker
 	loader          partitionLoader
 	underived       bool // between LoadCheckpoint and Derive
@@ -88,6 +91,9 @@ func New() *State {
 		Rows:           newTable(unpackRow),
 		Timers:         newTable(unpackTimer),
 		JobAnnotations: newTable(unpackAnnotation),
+		Runs:           newTable(unpackRun),
+		runIndex:       newRunIndex(),
+		Suspended:      map[QueueKey]int64{},
 		cancels:        map[queend.PartitionID]int{},
 		TimerBodies:    map[queend.PartitionID]int64{},
 		delayed:        newFiringOrder(),

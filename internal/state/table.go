@@ -15,7 +15,7 @@ type View[T any] struct {
 	unpack func(packed) T
 }
 
-// Table holds the rows of the key-value store, the timers or the annotations.
+// Table holds the rows of the key-value store, the timers, the annotations or the runs.
 //
 // Its items are immutable and its tree is copy-on-write, so a checkpoint reads a frozen copy and
 // needs no epochs (see dirtyTracker). Like the tracker, it lists what has changed.

@@ -20,6 +20,8 @@ type Timer struct {
 	BodyBytes int64 `dump:"bodyBytes"`
 	// JobHash finds the timer by the id of its job. It is 0 in a timer from before format 7.
 	JobHash uint64 `dump:"jobHash,omitzero"`
+	// Wakes says that the timer is a suspended job (W5). It needs a JobHash.
+	Wakes bool `dump:"wakes,omitzero"`
 	// After a refused firing (T15), or while it follows another job (J11):
 	RetryAt   int64  `dump:"retryAt,omitzero"`
 	Attempts  int64  `dump:"attempts,omitzero"`
@@ -69,11 +71,19 @@ func unpackTimer(p packed) Timer {
 
 // encodeAdded writes the fields that the first kinds of TimerSet lack.
 func (t *Timer) encodeAdded(e *codec.Encoder) {
-	e.Bool(t.Named)
+	e.Byte(flagIf(t.Named, timerNamed) | flagIf(t.Wakes, timerWakes))
 	e.Fixed64(t.JobHash)
 }
 
-func (t *Timer) decodeAdded(d *codec.Decoder) { t.Named, t.JobHash = d.Bool(), d.Fixed64() }
+const (
+	timerNamed byte = 1 << iota
+	timerWakes
+)
+
+func (t *Timer) decodeAdded(d *codec.Decoder) {
+	flags := d.Byte()
+	t.Named, t.Wakes, t.JobHash = flags&timerNamed != 0, flags&timerWakes != 0, d.Fixed64()
+}
 
 func (t *Timer) encodeFields(e *codec.Encoder) {
 	e.Int(t.Due)
@@ -129,6 +139,7 @@ func (v *TimerSet) apply(s *State, _ int64) {
 	s.orderOf(&v.Timer).add(item)
 	s.timerJobs.Set(hashedTimer{v.JobHash, item})
 	s.TimerBodies[v.Body.Partition] += v.BodyBytes
+	s.countSuspended(&v.Timer, 1)
 	s.Observer.TimerAdded(&v.Timer)
 }
 
@@ -150,8 +161,19 @@ func (s *State) forgetTimer(old packed) {
 	t := unpackTimer(old)
 	s.orderOf(&t).remove(old)
 	s.timerJobs.Delete(hashedTimer{t.JobHash, old})
+	s.countSuspended(&t, -1)
 	partition := t.Body.Partition
 	if s.TimerBodies[partition] -= t.BodyBytes; s.TimerBodies[partition] == 0 {
 		delete(s.TimerBodies, partition)
+	}
+}
+
+func (s *State) countSuspended(t *Timer, n int64) {
+	if !t.Wakes {
+		return
+	}
+	s.Suspended[t.Queue()] += n
+	if s.Suspended[t.Queue()] == 0 {
+		delete(s.Suspended, t.Queue())
 	}
 }

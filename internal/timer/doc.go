@@ -17,6 +17,7 @@
 //	cleanup.go, compact.go          freeing the space of bodies that no timer uses
 //	read.go, search.go              looking timers up
 //	job.go                          what a firing or a cancel means for the job of a timer
+//	run.go                          the same for a job with steps
 //	unhashed.go                     the timers from before format 7
 //
 // Comments cite rules such as T6, which docs/rules/timer-rules.md defines.

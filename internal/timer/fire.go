@@ -22,9 +22,11 @@ type firing struct {
 	*stored
 	item   produce.PushItem
 	recurs bool
-	next   int64 // the next slot of a recurring timer
-	waits  bool  // its last plan has found the job that it follows unfinished
-	idle   bool  // the timer moves to next without pushing a message; see slots.current
+	next   int64      // the next slot of a recurring timer
+	waits  bool       // its last plan has found the job that it follows unfinished
+	run    *state.Run // whose job that plan has pushed, at pushed
+	pushed state.Address
+	idle   bool // the timer moves to next without pushing a message; see slots.current
 }
 
 // prepare does the work that needs no lock. A recurring timer fires for the latest slot until now, and
@@ -41,6 +43,9 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	}
 	produce.SetID(&f.item, b.ID)
 	produce.MarkFired(&f.item, b.Follows && b.Cron == "")
+	if t.Wakes {
+		produce.MarkWoken(&f.item)
+	}
 	if b.Encrypted {
 		produce.MarkEncrypted(&f.item, true)
 		produce.MarkConfidential(&f.item)
@@ -155,6 +160,10 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	p.Size, p.Envelopes, ready = len(step), envelopes, true
 	fired, duplicates := 0, 0
 	for _, f := range step {
+		f.run, f.waits = nil, false
+		if svc.isOrphan(f) {
+			continue
+		}
 		out, isRepeat, ok := svc.add(p, f)
 		switch f.waits = out.Status == produce.PushScheduled; {
 		case !ok:
@@ -168,6 +177,9 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 		case !f.waits:
 			fired++
 			svc.carryCancels(rec, f, func() state.Address { return p.AddressOf(&f.item, &out) })
+			if run, found := svc.runOf(f); found {
+				f.run, f.pushed = new(run), p.AddressOf(&f.item, &out)
+			}
 		}
 	}
 	if !ready {
@@ -189,11 +201,12 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	for _, f := range step {
 		if f.waits {
 			svc.postpone(rec, f.Timer)
-		} else {
+		} else if f.run == nil {
 			svc.end(rec, f)
 		}
 	}
 	p.Finish()
+	svc.resume(rec, step)
 	svc.engine.Commit(rec)
 	svc.producer.Capacity.MakeRoom()
 	svc.producer.CountFired(fired)
@@ -225,7 +238,8 @@ func (svc *Service) end(rec *state.Record, f *firing) {
 const maxErrorBytes = 300
 
 // fail counts an attempt, and after the last one files a dead letter (T15, T16). A timer whose body is
-// unknown stays pending instead, because a dead letter without its payload could not be replayed.
+// unknown stays pending instead, because a dead letter without its payload could not be replayed. So does a run,
+// which would lose its journal.
 func (svc *Service) fail(f *firing, cause error) {
 	svc.engine.LockedFor(engine.TaskTimers, func() {
 		if !svc.unchanged(f.stored) || svc.heldBack() {
@@ -235,7 +249,8 @@ func (svc *Service) fail(f *firing, cause error) {
 		t := f.Timer
 		t.Attempts++
 		t.LastError = strings.ToValidUTF8(cause.Error()[:min(len(cause.Error()), maxErrorBytes)], "")
-		if t.Attempts >= svc.engine.Config.TimersMaxAttempts && f.err == nil {
+		_, isRun := svc.state.RunOfTimer(t.Key)
+		if t.Attempts >= svc.engine.Config.TimersMaxAttempts && f.err == nil && !isRun {
 			svc.fileDeadLetter(f, deadletter.Failure{At: queend.NoOffset, Text: t.LastError, Retries: t.Attempts, Attempts: t.Attempts})
 			return
 		}

@@ -77,6 +77,29 @@ func NameField(v jsonscan.Value, field string) ([]byte, error) {
 	return text, nil
 }
 
+// Items is a member of a body that has the items of a push.
+type Items []produce.PushItem
+
+// Decode implements httpx.Decoder.
+func (items *Items) Decode(f httpx.Field) error {
+	if f.Value.Kind != jsonscan.Array {
+		return fmt.Errorf("%s must be an array", f.Key)
+	}
+	*items = Items{}
+	return httpx.ReadArray(new(f.Value.Scanner()), f.Max, fmt.Errorf("%s has more than %d elements", f.Key, f.Max),
+		func(i int, v jsonscan.Value) error {
+			if v.Kind != jsonscan.Object {
+				return fmt.Errorf("%s[%d] must be an object", f.Key, i)
+			}
+			item, err := decodeItem(new(v.Scanner()), f.Inner, pushItemFields, last(*items))
+			if err != nil {
+				return errorIn(fmt.Sprintf("%s[%d]", f.Key, i), err)
+			}
+			*items = append(*items, item)
+			return nil
+		})
+}
+
 // decodeItem decodes the message object at s. Names equal to those of before, which may be nil, are
 // reused to avoid allocations.
 func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *produce.PushItem) (produce.PushItem, error) {

@@ -426,6 +426,9 @@ func (w *previousMessage) appendDelivered(dst []byte, m *consume.Delivered, res 
 		dst = httpx.AppendInt(dst, "deliveryAttempt", int64(m.Attempt))
 	}
 	w.lease = span{at, len(dst)}
+	if m.Journal {
+		dst = append(dst, `,"journal":true`...)
+	}
 	dst = httpx.AppendHeaders(dst, m.Headers)
 	if m.Priority != 0 || m.TTLSeconds != 0 {
 		dst = httpx.AppendOptions(dst, m.Message, w.clock.CreatedAt(m.PartitionUUID, m.Time))

@@ -14,8 +14,7 @@ import (
 )
 
 type progressRequest struct {
-	jobSelector
-	LeaseID  string          `json:"leaseId" body:"required"`
+	heldSelector
 	Progress json.RawMessage `json:"progress" body:"required"`
 }
 
@@ -24,19 +23,18 @@ var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/progress", httpx.ReadWrite, ht
 
 // setProgress follows rule J4.
 func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (*wire.ProgressStored, error) {
-	scope, ref, err := body.target(r)
+	report, err := body.held(r)
 	if err != nil {
 		return nil, err
 	}
-	report := job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID, Progress: body.Progress}
+	report.Progress = body.Progress
 	cancelled, err := r.Broker.Jobs.SetProgress(ctx, report)
 	return &wire.ProgressStored{Success: true, Cancelled: cancelled}, err
 }
 
 type logRequest struct {
-	jobSelector
-	LeaseID string   `json:"leaseId" body:"required"`
-	Lines   logLines `json:"lines" body:"required"`
+	heldSelector
+	Lines logLines `json:"lines" body:"required"`
 }
 
 // logLines is an array of texts.
@@ -70,12 +68,11 @@ var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/log", httpx.ReadWrite, httpx.B
 
 // addLog follows rule J10.
 func addLog(ctx context.Context, r *httpx.Request, body *logRequest) (*wire.LogStored, error) {
-	scope, ref, err := body.target(r)
+	held, err := body.held(r)
 	if err != nil {
 		return nil, err
 	}
-	stored, cancelled, err := r.Broker.Jobs.Log(ctx, job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID},
-		body.Lines)
+	stored, cancelled, err := r.Broker.Jobs.Log(ctx, held, body.Lines)
 	progress := wire.ProgressStored{Success: true, Cancelled: cancelled}
 	return &wire.LogStored{ProgressStored: progress, Stored: stored}, err
 }
@@ -112,17 +109,28 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 	return out, nil
 }
 
+type retryRequest struct {
+	jobSelector
+	From string `json:"from,omitempty" body:"filter"`
+}
+
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("retry", retryJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
 	httpx.Audit{Action: "job.retry"})
 
-// retryJob follows rule J7.
-func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*wire.Job, error) {
-	scope, ref, err := auditedTarget(r, body)
+// retryJob follows the rules J7 and W8.
+func retryJob(ctx context.Context, r *httpx.Request, body *retryRequest) (*wire.Job, error) {
+	scope, ref, err := auditedTarget(r, &body.jobSelector)
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.Jobs.Retry(ctx, scope, ref, r.Producer)
+	var found job.Job
+	if body.From == "" {
+		found, err = r.Broker.Jobs.Retry(ctx, scope, ref, r.Producer)
+	} else {
+		r.AuditDetails["from"] = httpx.ShortDetail(body.From)
+		found, err = r.Broker.Jobs.RetryFrom(ctx, scope, ref, body.From, r.Producer)
+	}
 	return new(jobOf(scope.Queue, &found)), err
 }
 

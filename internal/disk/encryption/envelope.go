@@ -2,6 +2,7 @@ package encryption
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 )
 
@@ -68,3 +69,9 @@ func Mark(stored []byte) []byte {
 
 // IsMarked reports whether a value is a result of Mark.
 func IsMarked(stored []byte) bool { return bytes.HasPrefix(stored, []byte(" {")) && IsEnvelope(stored) }
+
+// PlainSize returns the size of the payload in an envelope of the broker, or slightly less.
+func PlainSize(envelope []byte) int {
+	const padding = 2
+	return base64.StdEncoding.DecodedLen(len(envelope)-EnvelopeOverhead) - padding
+}

@@ -33,6 +33,10 @@ const (
 	Lost      // its lease has expired
 	Logged    // lines of its log
 	Restored  // a range of copies of the purged messages from First on
+	Suspended // a range of messages whose jobs have gone on as timers
+	Resumed   // a link from the message of a job that has woken, to the one before in First
+	Chunk     // some entries of a journal
+	Journaled // the last state.Run of a job that has ended
 )
 
 // contents names the content of the outcome partition for each kind that concerns one job. The names are on disk.
@@ -40,14 +44,14 @@ var contents = [...]string{
 	Completed: "completed", Filed: "filed", Dropped: "dropped", Expired: "expired", Cancelled: "cancelled",
 	Replayed: state.LinkContent, Progress: "progress", Named: nameContent, Renamed: nameContent,
 	Held: nameContent, Failed: attemptContent, Postponed: attemptContent, Lost: attemptContent, Logged: "log",
-	Restored: "restored",
+	Restored: "restored", Resumed: "resumed", Journaled: "runs",
 }
 
 const (
 	nameContent    = "names"
 	attemptContent = "attempts"
 	// A listing of failed jobs must examine each message of a group that has unusual ranges.
-	usualRanges   = "passed" // completed, skipped and unknown
+	usualRanges   = "passed" // completed, skipped, unknown and suspended
 	unusualRanges = "ranges"
 )
 
@@ -76,7 +80,8 @@ func JobAt(p *state.Partition, off queend.Offset, id []byte) Job {
 // Entry is one outcome. Its payload is:
 //
 //	| version u8 | kind u8 | group | partition | offset | end | time | attempts | failures | worker | error
-//	| in version 2: started | home | id | gaps | for a log, LogBytes | for a link, First and To | value: the rest |
+//	| in version 2: started | home | id | gaps | for a log, LogBytes | for a link, First and To
+//	| for a chunk, Previous and Index | value: the rest |
 //
 // Texts have their length first. The id is left out if the key has it. Versions are on disk: add, never change.
 type Entry struct {
@@ -97,6 +102,10 @@ type Entry struct {
 
 	// For a link: the job before its first replay, and after this one. Job equals To in the link that leads back.
 	First, To Job
+
+	// For a chunk: the offset of the one before it in its partition, and the index of its first entry.
+	Previous queend.Offset
+	Index    int64
 
 	Reported Reported // not stored
 
@@ -135,6 +144,8 @@ const Replaced = "replaced"
 // LeadsBack reports whether the entry is the link of a replay's new message.
 func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
 
+func (x *Entry) isLink() bool { return x.Kind == Replayed || x.Kind == Restored || x.Kind == Resumed }
+
 func (x *Entry) encode(e *codec.Encoder, version byte, group queend.GroupID) {
 	e.Byte(version)
 	e.Byte(byte(x.Kind))
@@ -159,9 +170,13 @@ func (x *Entry) encode(e *codec.Encoder, version byte, group queend.GroupID) {
 	if x.Kind == Logged {
 		e.Int(x.LogBytes)
 	}
-	if x.Kind == Replayed || x.Kind == Restored {
+	if x.isLink() {
 		x.First.encode(e)
 		x.To.encode(e)
+	}
+	if x.Kind == Chunk {
+		e.Offset(x.Previous)
+		e.Int(x.Index)
 	}
 	e.Buf = append(e.Buf, x.Value...)
 }
@@ -206,8 +221,11 @@ func Decode(m *segment.Message) (x Entry, err error) {
 	if x.Kind == Logged {
 		x.LogBytes = d.Int()
 	}
-	if x.Kind == Replayed || x.Kind == Restored {
+	if x.isLink() {
 		x.First, x.To = decodeJob(&d), decodeJob(&d)
+	}
+	if x.Kind == Chunk {
+		x.Previous, x.Index = d.Offset(), d.Int()
 	}
 	if x.isKeyedByID(x.version) {
 		var home string

@@ -82,7 +82,7 @@ type finisher struct {
 	newest         queend.Offset // the last message that a conflating group passes, which stands for the others
 	cancelled      []Entry
 	cancelledBytes int
-	ranges         [Unknown + 1]*rangeWriter // by kind
+	ranges         [Suspended + 1]*rangeWriter // by kind
 }
 
 func newFinisher(w Writer, s *Step) *finisher {

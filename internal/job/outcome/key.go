@@ -17,7 +17,7 @@ func (x *Entry) isKeyedByID(version byte) bool {
 	leadsFromID := x.Kind == Replayed || x.Kind == Named || x.Kind == Renamed || x.Kind == Held
 	hasNoAddress := x.At == Nowhere || version == format6Entry
 	byID := leadsFromID || hasNoAddress
-	return x.End == 0 && byID
+	return x.End == 0 && byID && x.Kind != Chunk
 }
 
 // key returns the key of an entry for one job.

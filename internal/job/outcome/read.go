@@ -53,7 +53,8 @@ func HasUnusualRanges(s *state.State, g *state.Group) bool {
 // HoldsJobs reports whether the entries of an outcome partition each tell something about one job.
 func HoldsJobs(outcomePartition *state.Partition) bool {
 	content, _ := state.SplitOutcomePartitionName(outcomePartition.Name)
-	return content != nameContent && content != contents[Restored] && slices.Contains(contents[:], content)
+	isIndex := content == nameContent || content == contents[Restored] || content == contents[Resumed]
+	return !isIndex && slices.Contains(contents[:], content)
 }
 
 // At returns the entry at an offset of an outcome partition. Its Kind is 0 if it has been removed.

@@ -57,7 +57,7 @@ func (w Writer) rangeContent(kind Kind) string {
 	switch {
 	case kind == Restored:
 		return contents[Restored]
-	case kind == Completed, isUnseen && w.version() == format7Entry: // an older member would not look there
+	case kind == Completed, kind == Suspended, isUnseen && w.version() == format7Entry: // an older member would not look there
 		return usualRanges
 	}
 	return unusualRanges
@@ -92,7 +92,11 @@ func outcomeQueueOptions(o *state.Options) state.Options {
 
 // push appends entries to an outcome partition in one event.
 func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
-	slot := w.nextSlot(state.OutcomePartitionName(content, w.group.Name))
+	w.pushTo(state.OutcomePartitionName(content, w.group.Name), entries, key)
+}
+
+func (w Writer) pushTo(partition string, entries []Entry, key func(*Entry) []byte) {
+	slot := w.nextSlot(partition)
 	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, len(entries))
 	var body codec.Encoder
 	for i := range entries {

@@ -165,6 +165,7 @@ func (pc *parallelClaim) lease(rec *state.Record, c *candidate, lease queend.ID)
 		is := pc.leased(*was, part.Queue, lease, rec.Timestamp)
 		from[i].Attempt, from[i].firstAt = int(is.Deliveries), is.FirstAt
 		from[i].JobHandle = part.JobHandle(m.Offset, m.TxnID)
+		from[i].Journal = pc.svc.state.HasJournal(part, c.group, m.Offset)
 		pc.pop.result.Messages = append(pc.pop.result.Messages, Delivered{m, &from[i]})
 		undo.jobs[i] = claimedJob{m.Offset, was}
 		if pc.req.AutoAck {

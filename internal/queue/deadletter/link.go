@@ -87,3 +87,16 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 	w.Add(links...)
 	w.Rename(first)
 }
+
+// moveRun gives the journal of the dead letter's job to its replay into the same queue (W8).
+func (r *replay) moveRun(rec *state.Record, to outcome.Job) {
+	letter, s := r.chosen, r.svc.state
+	run, found := s.RunAt(letter.Queue, state.Address{Partition: letter.Partition, Offset: letter.Offset})
+	if !found || r.item.Queue != letter.Queue.Name {
+		return
+	}
+	if owner := s.OwnerOf(&run); owner == nil || owner.Name == letter.Group {
+		run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
+		rec.Add(&state.RunSet{Run: run})
+	}
+}

@@ -323,10 +323,12 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
 	}
 	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
+	at := state.Address{Partition: out.Partition, Offset: out.Offset}
+	to := outcome.Job{Home: state.JobHome(r.out.Partition), ID: out.TxnID, At: at}
 	if isFollowed {
-		at := state.Address{Partition: out.Partition, Offset: out.Offset}
-		r.addLinks(rec, g, own, first, outcome.Job{Home: state.JobHome(r.out.Partition), ID: out.TxnID, At: at})
+		r.addLinks(rec, g, own, first, to)
 	}
+	r.moveRun(rec, to)
 	if r.to.OnlyGroup {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}

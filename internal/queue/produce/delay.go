@@ -64,15 +64,15 @@ func (svc *Service) CheckHorizon(delay int64) error {
 
 // CheckTimerPayload refuses a size that is too large for the payload of a timer with these headers.
 func (svc *Service) CheckTimerPayload(size int, headers []byte) error {
-	return svc.checkPayload("a timer", size, headers)
+	return svc.CheckPayloadOf("a timer", size, headers)
 }
 
 // escapedGrowth bounds by what factor the quotes and escapes of JSON enlarge an SQS message. Its sender knows nothing
 // of them, so they must not keep it from being delayed (SQ19).
 const escapedGrowth = 3
 
-// checkPayload is CheckTimerPayload with the caller's name for what has the payload.
-func (svc *Service) checkPayload(subject string, size int, headers []byte) error {
+// CheckPayloadOf is CheckTimerPayload with the caller's name for what has the payload.
+func (svc *Service) CheckPayloadOf(subject string, size int, headers []byte) error {
 	limit := svc.engine.Config.TimersMaxPayloadBytes
 	if size > limit && header.IsEscaped(headers) {
 		limit *= escapedGrowth
@@ -105,7 +105,7 @@ func (svc *Service) checkDelayed(tenant queend.ID, it *PushItem, now int64) erro
 	if it.Delay == nil {
 		subject = "a message with replace"
 	}
-	if err := svc.checkPayload(subject, len(it.Payload), it.Headers); err != nil {
+	if err := svc.CheckPayloadOf(subject, len(it.Payload), it.Headers); err != nil {
 		return err
 	}
 	return cmp.Or(svc.checkReplace(tenant, it), svc.CheckScheduling())

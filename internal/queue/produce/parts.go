@@ -92,7 +92,7 @@ func (r *PushReceipts) errorIndex(text string) int16 {
 
 // PushMany is Push for very many items. Its results take less memory.
 func (svc *Service) PushMany(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
-	_, release, err := svc.admitItems(ctx, items)
+	_, release, err := svc.AdmitItems(ctx, items)
 	if err != nil {
 		return nil, err
 	}

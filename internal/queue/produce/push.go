@@ -33,7 +33,7 @@ const (
 func (svc *Service) Push(
 	ctx context.Context, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem,
 ) ([]PushResult, error) {
-	size, release, err := svc.admitItems(ctx, items)
+	size, release, err := svc.AdmitItems(ctx, items)
 	if err != nil {
 		return nil, err
 	}
@@ -58,8 +58,8 @@ func (svc *Service) Push(
 	return results, nil
 }
 
-// admitItems checks items and reserves write budget for them.
-func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
+// AdmitItems checks items and reserves write budget for them.
+func (svc *Service) AdmitItems(ctx context.Context, items []PushItem) (size int64, release func(), err error) {
 	if size, err = checkItems(items); err == nil {
 		release, err = svc.engine.Admission.Admit(ctx, size)
 	}

@@ -18,14 +18,7 @@ func (p *PushPlan) checkRoom(mayDrop bool) error {
 	if p.refused != nil || !p.svc.Capacity.Limits() {
 		return p.refused
 	}
-	sizes := map[*state.Queue]retention.Size{}
-	for _, tg := range p.targets.all {
-		size := sizes[tg.queue.live]
-		for i := range tg.items {
-			size.Add(retention.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
-		}
-		sizes[tg.queue.live] = size
-	}
+	sizes := p.sizes()
 	for _, tg := range p.targets.all { // in order, so that the error is always the same
 		if err := p.svc.Capacity.Check(tg.queue.live, sizes[tg.queue.live], mayDrop); err != nil {
 			return err
@@ -34,13 +27,28 @@ func (p *PushPlan) checkRoom(mayDrop bool) error {
 	return nil
 }
 
-// NeverFits reports whether the plan has an item that even an empty queue has no room for.
-func (p *PushPlan) NeverFits() bool {
+// sizes returns what the plan adds to each queue.
+func (p *PushPlan) sizes() map[*state.Queue]retention.Size {
+	sizes := map[*state.Queue]retention.Size{}
 	for _, tg := range p.targets.all {
+		size := sizes[tg.queue.live]
 		for i := range tg.items {
-			if limit := tg.queue.opts.MaxBytes; limit > 0 && int64(p.encodedBytes(&tg.items[i])) > limit {
-				return true
-			}
+			size.Add(retention.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
+		}
+		sizes[tg.queue.live] = size
+	}
+	return sizes
+}
+
+// NeverFits reports whether a queue would have no room for the plan even if it were empty.
+func (p *PushPlan) NeverFits() bool {
+	exceeds := func(n, limit int64) bool { return limit > 0 && n > limit }
+	for q, size := range p.sizes() {
+		if q == nil {
+			continue
+		}
+		if exceeds(size.Messages, q.Options.MaxMessages) || exceeds(size.Bytes, q.Options.MaxBytes) {
+			return true
 		}
 	}
 	return false

@@ -46,7 +46,7 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 	if err := r.prepare(); err != nil {
 		return nil, err
 	}
-	_, release, err := svc.admitItems(ctx, r.Items)
+	_, release, err := svc.AdmitItems(ctx, r.Items)
 	if err != nil {
 		return nil, err
 	}

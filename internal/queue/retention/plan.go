@@ -136,7 +136,7 @@ func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partiti
 		return lowestDeadLetter(p), true
 	}
 	start = p.Start
-	if p.Empty() || p.HoldsLinks() {
+	if p.Empty() || p.HoldsLinks() || p.HoldsJournals() {
 		p.RetentionBlocked = false
 		return start, true
 	}

@@ -161,7 +161,7 @@ func (svc *Service) dueAt(p *state.Partition) int64 {
 // Never.
 func (svc *Service) retainDue(p *state.Partition) int64 {
 	due := state.Never
-	if !p.Empty() && !p.HoldsLinks() {
+	if !p.Empty() && !p.HoldsLinks() && !p.HoldsJournals() {
 		if at, known := p.TimeInTail(p.Start); known && len(p.Cold()) == 0 {
 			p.Oldest = at
 		}

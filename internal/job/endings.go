@@ -1,0 +1,131 @@
+package job
+
+import (
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// A job can end in many ways, and some of them, such as a purge or its time to live, do not name it. None of them knows
+// of runs. Instead, the observers note the runs that a change may have ended, and EndRuns asks for their state.
+//
+// These notes are derived data. After a start or a change of leader, EndRuns examines every run once.
+
+// endings has the runs that EndRuns must examine.
+type endings struct {
+	engine *engine.Engine
+	state  *state.State
+
+	// Signal receives when a parent or a child may be waiting for EndRuns.
+	Signal chan struct{}
+
+	// The state lock guards these.
+	noted    []state.RunKey
+	queues   []state.QueueKey // whose runs must all be examined
+	scanned  bool             // all runs have been, or are being
+	underWay bool             // EndRuns has taken some, and not finished with them
+
+	running sync.Mutex             // is held during EndRuns, guards the rest, and is taken before the state lock
+	later   map[state.RunKey]int64 // when the state of a run changes without an event
+}
+
+func newEndings(e *engine.Engine) *endings {
+	return &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
+}
+
+func (all *endings) hasNoted() bool { return len(all.noted) > 0 || all.underWay || !all.scanned }
+
+// note adds a run. Most have no relative that waits, and are left to the next round, which takes many at once.
+func (all *endings) note(key state.RunKey) {
+	if !all.scanned { // which is always so on a follower
+		return
+	}
+	all.noted = append(all.noted, key)
+	if len(all.Signal) > 0 {
+		return
+	}
+	if run, _ := all.state.Run(key); run.HasParent() || run.Children > run.ChildrenEnded {
+		engine.Notify(all.Signal)
+	}
+}
+
+// noteChildren adds the children of a run from a number on.
+func (all *endings) noteChildren(parent state.RunKey, from int64) {
+	for _, child := range all.state.ChildrenOf(parent, from) {
+		all.note(child)
+	}
+}
+
+// Passed notes the runs of the messages in [from, end).
+func (all *endings) Passed(p *state.Partition, from, end queend.Offset) {
+	if !all.state.HasPlacedRuns() {
+		return
+	}
+	for key := range all.state.RunsIn(p, from, end) {
+		all.note(key)
+	}
+}
+
+// JobsChanged notes the runs of the jobs that are done.
+func (all *endings) JobsChanged(p *state.Partition, changes []state.JobSpan) {
+	for i := 0; i < len(changes) && all.state.HasPlacedRuns(); i++ {
+		if changes[i].Done {
+			all.Passed(p, changes[i].First, changes[i].Last+1)
+		}
+	}
+}
+
+// CursorChanged notes the runs that a cursor has passed.
+func (all *endings) CursorChanged(p *state.Partition, old, cur *state.Cursor) {
+	if !all.state.HasPlacedRuns() {
+		return
+	}
+	var from queend.Offset
+	if old != nil {
+		from = old.Committed + 1
+	}
+	if cur == nil {
+		all.Passed(p, from, p.End)
+		return
+	}
+	all.Passed(p, from, cur.Committed+1)
+	for _, done := range cur.Marks().DoneFrom(0) {
+		all.Passed(p, done.First, done.Last+1)
+	}
+}
+
+// Changed notes the run of a message that was cancelled, or whose dead letter was removed.
+func (all *endings) Changed(id queend.QueueID, at state.Address) {
+	q := all.state.Queues[id]
+	if q == nil || !all.state.HasPlacedRuns() {
+		return
+	}
+	if run, found := all.state.RunAt(q, at); found {
+		all.note(run.RunKey)
+	}
+}
+
+// Placed notes a child whose new message may expire.
+func (all *endings) Placed(run *state.Run) {
+	if p := all.state.Partitions.Peek(run.At.Partition); run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
+		all.note(run.RunKey)
+	}
+}
+
+// TimerRemoved notes the run of a timer that has not fired.
+func (all *endings) TimerRemoved(key state.Key) {
+	if run, found := all.state.RunOfTimer(key); found {
+		all.note(run.RunKey)
+	}
+}
+
+// QueueChanging notes the runs of a queue that may be deleted, or whose groups change.
+func (all *endings) QueueChanging(q *state.Queue) {
+	if all.scanned && all.state.HasRuns(q.QueueKey) && !slices.Contains(all.queues, q.QueueKey) {
+		all.queues = append(all.queues, q.QueueKey)
+		engine.Notify(all.Signal)
+	}
+}

@@ -1,0 +1,135 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"queend/internal/engine"
+	"queend/internal/job/journal"
+	"queend/internal/state"
+)
+
+// Chunks never change. A journal is therefore edited or moved by writing a copy, to which its run then switches.
+
+// rewriting is one such change. find and commit are steps of a plan.
+type rewriting struct {
+	find   func() (state.Run, error) // it is asked before every write, so that no copy outlives an erasure
+	edit   func([]journal.Entry) ([]journal.Entry, error)
+	commit func(*state.Run) error // the run has the copy
+	moves  bool                   // see outcome.JournalPartition
+}
+
+var errJournalChanged = errors.New("the journal has changed")
+
+// copyBytes is the size after which a record takes no further entry of a copy.
+const copyBytes = 1 << 20
+
+// rewrite begins again for as long as the journal changes meanwhile.
+func (r *reader) rewrite(x *rewriting) error {
+	for r.ctx.Err() == nil {
+		if err := r.rewriteOnce(x); !errors.Is(err, errJournalChanged) {
+			return err
+		}
+	}
+	return engine.ErrReadDeadline
+}
+
+func (r *reader) rewriteOnce(x *rewriting) error {
+	var before state.Run
+	err := r.plan(func() (err error) {
+		before, err = x.find()
+		return err
+	})
+	var entries []journal.Entry
+	if err == nil && before.Journal.Length > 0 {
+		entries, _, err = r.readJournal(&before, before.Journal.Last, 0, math.MaxInt64)
+	}
+	if err == nil {
+		entries, err = x.edit(entries)
+	}
+	var written state.Journal
+	change := func(step func(*state.Run) error) error {
+		return r.plan(func() error {
+			run, err := x.find()
+			switch {
+			case err != nil || !r.Ready:
+				return err
+			case run.Journal != before.Journal:
+				return errJournalChanged
+			}
+			return step(&run)
+		})
+	}
+	for len(entries) > 0 && err == nil {
+		n := 0
+		for size := int64(0); n < len(entries) && size < copyBytes; n++ {
+			size += entries[n].Size()
+		}
+		err = change(func(run *state.Run) error {
+			rec := r.svc.engine.Begin()
+			if err := r.appendTo(rec, run, &written, x.moves, entries[:n]...); err != nil {
+				return err
+			}
+			r.svc.engine.Commit(rec)
+			return nil
+		})
+		entries = entries[n:]
+		if len(entries) > 0 { // so that a large copy does not pile up in the log
+			err = cmp.Or(err, r.svc.engine.AwaitAll(r.ctx))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return change(func(run *state.Run) error {
+		run.Journal = written
+		return x.commit(run)
+	})
+}
+
+// RetryFrom is Retry for a job that first forgets a step, and all that its workers have recorded after that (W8).
+func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step string, producer *string) (Job, error) {
+	r := svc.newReader(ctx, scope)
+	defer r.release()
+	var v status
+	find := func() (run state.Run, err error) {
+		v, err = r.lookUpOwned(&ref)
+		mayRetry := v.State == Suspended || v.State == Retrying || !v.DeadLetter.IsZero()
+		if err == nil && r.Ready && !mayRetry {
+			err = conflict("the job is %s; only one that is suspended, retrying or a dead letter can be retried from a step",
+				v.State)
+		}
+		run, _ = r.runOf(&v)
+		return run, err
+	}
+	err := r.planJob(&ref, func() error {
+		_, err := find()
+		return cmp.Or(err, svc.engine.Disk.Refusal())
+	})
+	if err == nil {
+		err = r.rewrite(&rewriting{
+			find: find,
+			edit: func(entries []journal.Entry) ([]journal.Entry, error) {
+				kept, found := journal.Before(entries, step)
+				if !found {
+					return nil, badRequest("the journal of the job has no step %.256q", step)
+				}
+				return kept, nil
+			},
+			commit: func(run *state.Run) error {
+				rec := svc.engine.Begin()
+				run.Generation++
+				rec.Add(&state.RunSet{Run: *run})
+				r.wake(rec, run)
+				svc.engine.Commit(rec)
+				if v.State == Retrying {
+					r.endDelay(&v)
+				}
+				return nil
+			},
+		})
+	}
+	return r.finishRetry(&ref, &v, producer, err)
+}
