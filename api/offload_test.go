@@ -141,7 +141,7 @@ func TestOS27_NoOtherReadingRouteReadsAnObject(t *testing.T) {
 		if strings.Contains(route, "/erasures/") { // there is none
 			continue
 		}
-		if route == "GET /api/v1/jobs/:queue/:txn" { // it names an offloaded job
+		if strings.HasPrefix(route, "GET /api/v1/jobs/:queue/:txn") { // it names an offloaded job
 			continue
 		}
 		if strings.HasPrefix(route, "GET ") && !strings.Contains(route, "/pop") && !strings.HasPrefix(route, "GET /api/v1/messages") {

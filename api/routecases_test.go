@@ -491,6 +491,14 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
 		doc: operation{id: "listCompletions"},
 	},
+	"POST /internal/export/runs": {
+		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
+		doc: operation{id: "exportRuns"},
+	},
+	"POST /internal/import/runs": {
+		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "traffic",
+		doc: operation{id: "importRuns"},
+	},
 	"POST /internal/export/jobs": {
 		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
 		doc: operation{id: "exportJobs"},

@@ -43,6 +43,7 @@ type pendingTimer struct {
 	Priority  int64     `json:"priority,omitempty"`
 	TTL       int64     `json:"ttlSeconds,omitempty"`
 	Follow    bool      `json:"follow,omitempty"`
+	Wakes     bool      `json:"wakes,omitempty"`
 	Cron      string    `json:"cron,omitempty"`
 	TimeZone  string    `json:"timeZone,omitempty"`
 }

@@ -114,7 +114,8 @@ type Timer struct {
 	Cron          string            `json:"cron,omitempty"`
 	TimeZone      string            `json:"timeZone,omitempty"`
 	Follow        bool              `json:"follow,omitempty"`
-	Attempts      int64             `json:"attempts"` // failed attempts to fire
+	Wakes         bool              `json:"wakes,omitempty"` // it is a suspended job
+	Attempts      int64             `json:"attempts"`        // failed attempts to fire
 	LastError     string            `json:"lastError,omitempty"`
 	CreatedAt     string            `json:"createdAt"`
 	UpdatedAt     string            `json:"updatedAt"`

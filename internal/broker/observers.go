@@ -141,7 +141,7 @@ func (o observers) DeadLetterAdded(l *state.DeadLetter) {
 func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
 	traffic.NoteChange(l.Queue)
 	o.b.retention.DeadLettersChanged(l.Queue)
-	o.b.Jobs.Endings.Changed(l.Queue.ID, state.Address{Partition: l.Partition, Offset: l.Offset})
+	o.b.Jobs.Endings.DeadLetterRemoved(l)
 }
 
 func (o observers) FlagsChanged() {
@@ -152,6 +152,7 @@ func (o observers) FlagsChanged() {
 func (o observers) TimerAdded(t *state.Timer) {
 	o.b.Timers.Added(t.FiresAt(o.b.Engine.State.Clock.Offset()))
 	o.b.Jobs.Watches.TimerChanged(t.Key)
+	o.b.Jobs.Endings.TimerAdded(t)
 }
 
 func (o observers) TimerRemoved(key state.Key) {
@@ -161,7 +162,7 @@ func (o observers) TimerRemoved(key state.Key) {
 
 func (o observers) Cancelled(key *state.AnnotationKey) {
 	o.b.Jobs.Watches.Cancelled(key)
-	o.b.Jobs.Endings.Changed(key.Queue, key.At)
+	o.b.Jobs.Endings.Cancelled(key)
 }
 
 func (o observers) RunPlaced(run *state.Run) { o.b.Jobs.Endings.Placed(run) }

@@ -158,6 +158,7 @@ func (b *Broker) CatchUp() error {
 	engine.Notify(b.Engine.Wheel.Signal)
 	engine.Notify(EphemeralOf(b).Signal)
 	b.Consumer.TimeOut()
+	b.Jobs.EndRuns(engine.Request)
 	return b.Timers.Fire()
 }
 

@@ -234,7 +234,8 @@ func TestW5_ASleepingJobHoldsNoWorkerAndWakesOnce(t *testing.T) {
 	r.pass(57 * state.Minute)
 	r.idle("q")
 
-	r.pass(state.Minute)
+	r.runFor(state.Minute + state.Second)
+	r.states("a=waiting")
 	second := r.take("q")
 	second.want("a").attempt(1)
 	assert.Assert(t, second.Messages[0].Journal)

@@ -45,6 +45,7 @@ func TestW8_ALongSleepDoesNotKeepTheJournalsOfOtherJobs(t *testing.T) {
 		r.take("q").step("large", `"`+string(noise)+`"`).end("completed", "")
 	}
 	r.flushed()
+	r.runsInMemory(1)
 	assert.Assert(t, r.journalBytes() > 200<<10)
 	r.runFor(3 * state.Hour)
 	r.runFor(2 * state.Minute)

@@ -26,6 +26,7 @@ type endings struct {
 	noted    []state.RunKey
 	queues   []state.QueueKey // whose runs must all be examined
 	scanned  bool             // all runs have been, or are being
+	activity uint64           // see Service.Activity
 	underWay bool             // EndRuns has taken some, and not finished with them
 
 	running sync.Mutex             // is held during EndRuns, guards the rest, and is taken before the state lock
@@ -36,6 +37,19 @@ func newEndings(e *engine.Engine) *endings {
 	return &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
 }
 
+// Activity returns a number that changes whenever a job may have become about to wake. No backlog shows that.
+func (svc *Service) Activity() (n uint64) {
+	svc.engine.Locked(func() { n = svc.Endings.activity })
+	return n
+}
+
+// TimerAdded counts the timer of a job that is suspended or woken.
+func (all *endings) TimerAdded(t *state.Timer) {
+	if t.Wakes {
+		all.activity++
+	}
+}
+
 func (all *endings) hasNoted() bool { return len(all.noted) > 0 || all.underWay || !all.scanned }
 
 // note adds a run. Most have no relative that waits, and are left to the next round, which takes many at once.
@@ -44,6 +58,7 @@ func (all *endings) note(key state.RunKey) {
 		return
 	}
 	all.noted = append(all.noted, key)
+	all.activity++
 	if len(all.Signal) > 0 {
 		return
 	}
@@ -97,13 +112,20 @@ func (all *endings) CursorChanged(p *state.Partition, old, cur *state.Cursor) {
 	}
 }
 
-// Changed notes the run of a message that was cancelled, or whose dead letter was removed.
-func (all *endings) Changed(id queend.QueueID, at state.Address) {
-	q := all.state.Queues[id]
+// DeadLetterRemoved notes the run that a dead letter has kept.
+func (all *endings) DeadLetterRemoved(l *state.DeadLetter) {
+	if run, found := all.state.RunOfLetter(l); found {
+		all.note(run.RunKey)
+	}
+}
+
+// Cancelled notes the run of a message that was cancelled.
+func (all *endings) Cancelled(key *state.AnnotationKey) {
+	q := all.state.Queues[key.Queue]
 	if q == nil || !all.state.HasPlacedRuns() {
 		return
 	}
-	if run, found := all.state.RunAt(q, at); found {
+	if run, found := all.state.RunAt(q, key.At); found {
 		all.note(run.RunKey)
 	}
 }

@@ -24,7 +24,7 @@ const (
 
 // EndRuns examines the runs that may have ended (W7). It reports a child to its parent, passes a cancel down to the
 // children, and moves a run out of memory once neither a dead letter nor a descendant needs it.
-func (svc *Service) EndRuns() {
+func (svc *Service) EndRuns(task engine.TaskKind) {
 	all, e := svc.Endings, svc.engine
 	all.running.Lock()
 	defer all.running.Unlock()
@@ -32,7 +32,7 @@ func (svc *Service) EndRuns() {
 	var now int64
 	var queues []state.QueueKey
 	var runs state.View[state.Run]
-	e.LockedFor(engine.TaskRuns, func() {
+	e.LockedFor(task, func() {
 		plans, now = e.Plans() && !svc.state.Held(), e.Now()
 		if plans {
 			isFirst, all.scanned, all.underWay = !all.scanned, true, true
@@ -45,7 +45,7 @@ func (svc *Service) EndRuns() {
 	if !plans {
 		return
 	}
-	x := &runEnder{reader: svc.newReader(engine.WithTask(e.Tasks.Context, engine.TaskRuns), Scope{})}
+	x := &runEnder{reader: svc.newReader(engine.WithTask(e.Tasks.Context, task), Scope{})}
 	if isFirst {
 		x.examineEach(runs.From(state.Key{}))
 	}
@@ -56,14 +56,14 @@ func (svc *Service) EndRuns() {
 	// An ended child lets its parent go, and a cancel has children to examine. Traffic must not keep the task here.
 	for range journal.MaxDepth {
 		var noted []state.RunKey
-		e.LockedFor(engine.TaskRuns, func() { noted, all.noted = all.noted, nil })
+		e.LockedFor(task, func() { noted, all.noted = all.noted, nil })
 		x.hasFollowUp = false
 		x.examine(noted)
 		if !x.hasFollowUp {
 			break
 		}
 	}
-	e.LockedFor(engine.TaskRuns, func() { all.underWay = false })
+	e.LockedFor(task, func() { all.underWay = false })
 }
 
 // takeDue removes the runs from later whose time has come, and returns them in a fixed order.

@@ -43,6 +43,7 @@ var recordKinds = map[outcome.Kind]string{
 	outcome.Progress: "progress", outcome.Skipped: "skipped", outcome.Reopened: "reopened",
 	outcome.Renamed: "named", outcome.Held: "held",
 	outcome.Failed: "failed", outcome.Postponed: "postponed", outcome.Lost: "lost", outcome.Logged: "log",
+	outcome.Suspended: "suspended",
 }
 
 const timerCancelled = "timerCancelled"

@@ -70,7 +70,7 @@ func (x *Record) check(queue string) error {
 		return badRequest("the outcome %s needs first and to", x.Kind)
 	case len(x.Ranges) > 0:
 		return cmp.Or(x.checkRanges(), engine.CheckNames(queue, x.Partition, x.Group))
-	case x.kind() == outcome.Skipped, x.kind() == outcome.Reopened:
+	case x.kind() == outcome.Skipped, x.kind() == outcome.Reopened, x.kind() == outcome.Suspended:
 		return badRequest("the outcome %s needs ranges", x.Kind)
 	case x.Time == 0:
 		return badRequest("the outcome %s of %.200q needs a time", x.Kind, x.ID)
@@ -157,7 +157,8 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 	if isName {
 		owner = outcome.AllGroups(r.queue)
 	}
-	isUnreadable := entry.Kind.IsHistory() && !r.svc.engine.IsUpgraded() // for an older member of the cluster
+	isNew := entry.Kind.IsHistory() || entry.Kind == outcome.Suspended
+	isUnreadable := isNew && !r.svc.engine.IsUpgraded() // for an older member of the cluster
 	if owner == nil || isUnreadable {
 		return
 	}

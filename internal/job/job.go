@@ -23,6 +23,7 @@
 //	suspend.go, event.go      waiting, and what ends it
 //	journal.go, rewrite.go    reading a journal, and replacing it
 //	endings.go, endruns.go    noticing that a run has ended, and telling its parent and its children
+//	exportruns.go, importruns.go
 //	journalspace.go           freeing the space of journals
 package job
 

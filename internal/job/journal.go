@@ -48,19 +48,24 @@ func (svc *Service) Journal(ctx context.Context, q JournalQuery) (JournalPage, e
 	if errors.Is(err, errJournalLost) && q.Lease == "" { // it was erased, or its retention has just ended
 		err = nil
 	}
+	r.presentEntries(page.Entries, &page.Run, page.Now)
+	page.Now = r.State.Clock.Wall(page.Now)
+	return page, cmp.Or(svc.confirm(ctx), err)
+}
+
+// presentEntries gives the entries of a run the wall times that they have at a moment.
+func (r *reader) presentEntries(entries []journal.Entry, run *state.Run, now int64) {
 	clock := &r.State.Clock
-	for i := range page.Entries {
-		x := &page.Entries[i]
-		if x.At < page.Run.Hurried {
-			x.Until = min(x.Until, page.Run.Hurried)
+	for i := range entries {
+		x := &entries[i]
+		if x.At < run.Hurried {
+			x.Until = min(x.Until, run.Hurried)
 		}
 		if x.Until != 0 { // what remains of a sleep does not change with a step of the clock
-			x.Until += clock.Wall(page.Now) - page.Now
+			x.Until += clock.Wall(now) - now
 		}
 		x.At = clock.Wall(x.At)
 	}
-	page.Now = clock.Wall(page.Now)
-	return page, cmp.Or(svc.confirm(ctx), err)
 }
 
 // findJournal fills in all of a page but its entries.
@@ -110,7 +115,7 @@ func (r *reader) findRun(ref *Ref, run *state.Run) error {
 	if err := r.planJob(ref, find); err != nil || !mayBeUnkept {
 		return err
 	}
-	r.svc.EndRuns() // until then, nothing leads from a cancelled timer to its run
+	r.svc.EndRuns(engine.Request) // until then, nothing leads from a cancelled timer to its run
 	return r.plan(find)
 }
 
@@ -126,6 +131,9 @@ func (r *reader) readPage(q *JournalQuery, page *JournalPage) error {
 	}
 	var err error
 	page.Entries, at, err = r.readJournal(&page.Run, at, q.From, journalPageBytes)
+	if errors.Is(err, errJournalLost) && at.Partition != page.Run.Journal.Last.Partition {
+		return conflict("the journal has been moved since the page before; read it again")
+	}
 	if at.Offset != queend.NoOffset && err == nil {
 		page.Earlier = earlierText(at)
 	}

@@ -15,6 +15,8 @@ func (r *reader) runOf(v *status) (run state.Run, found bool) {
 	switch {
 	case r.queue == nil:
 		return run, false
+	case !v.DeadLetter.IsZero():
+		run, found = r.State.RunOfLetter(r.State.DeadLetters[v.DeadLetter])
 	case v.timer == nil:
 		run, found = r.State.RunAt(r.queue, v.subject.At)
 	default:
@@ -37,6 +39,17 @@ func (r *reader) newRun(q *state.Queue, job outcome.Job) (state.Run, error) {
 
 // checkRuns refuses a queue whose jobs cannot begin to be runs. It is nil if no queue has that name.
 func (r *reader) checkRuns(name string, q *state.Queue) error {
+	if err := r.checkJobQueue(name, q); err != nil {
+		return err
+	}
+	if len(q.Groups) > 1 && len(slices.Collect(q.ActiveGroups)) > 1 {
+		return badRequest("steps and children need a queue with one consumer group, but %.200q has several", name)
+	}
+	return nil
+}
+
+// checkJobQueue refuses one that can have no runs at all.
+func (r *reader) checkJobQueue(name string, q *state.Queue) error {
 	switch {
 	case !r.svc.engine.IsUpgraded():
 		return badRequest(`steps need the latest cluster version; run "queend cluster upgrade"`)
@@ -44,8 +57,6 @@ func (r *reader) checkRuns(name string, q *state.Queue) error {
 		return badRequest(`steps and children need a queue with the delivery "parallel", which %.200q is not`, name)
 	case name == "" || strings.Contains(name, "\x00"):
 		return badRequest("steps and children need the name of a queue, without NUL")
-	case len(q.Groups) > 1 && len(slices.Collect(q.ActiveGroups)) > 1:
-		return badRequest("steps and children need a queue with one consumer group, but %.200q has several", name)
 	}
 	return nil
 }

@@ -106,13 +106,19 @@ func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload [
 	e := r.svc.engine
 	rec := e.Begin()
 	run.Scheduled, run.TxnID = true, string(body.TxnID)
-	t := r.svc.producer.TimerFor(produce.Delay{Micros: r.waitFor(run, s, rec.Timestamp)}, rec.Timestamp)
-	t.Key, t.Wakes, body.ID = run.TimerKey(), true, e.MintID(rec.Timestamp)
+	wait := r.waitFor(run, s, rec.Timestamp)
 	rec.Add(&state.RunSet{Run: *run})
-	engine.AddTimer(e, rec, t, &body)
+	r.addWakeTimer(rec, run, &body, wait)
 	r.endHeld(rec, held, outcome.Suspended)
 	e.Commit(rec)
 	return Suspended, nil
+}
+
+// addWakeTimer adds the timer of a suspended job.
+func (r *reader) addWakeTimer(rec *state.Record, run *state.Run, body *state.TimerBody, wait int64) {
+	t := r.svc.producer.TimerFor(produce.Delay{Micros: wait}, rec.Timestamp)
+	t.Key, t.Wakes, body.ID = run.TimerKey(), true, r.svc.engine.MintID(rec.Timestamp)
+	engine.AddTimer(r.svc.engine, rec, t, body)
 }
 
 // bodyOf returns the body of the timer that pushes a job again, under the id with which it was first pushed.

@@ -179,7 +179,7 @@ func format7Events() []Event {
 		}},
 		&RunSet{Run{
 			RunKey: RunKey{Queue: "q", ID: queend.ID{181}}, Home: DefaultPartition, TxnID: queend.ID{182}.String(),
-			Confidential: true,
+			Confidential: true, Unlinked: 183,
 		}},
 		&RunGone{RunKey{Queue: "q", ID: queend.ID{161}}},
 	}

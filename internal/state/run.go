@@ -28,7 +28,7 @@ type Run struct {
 	RunKey
 	QueueID queend.QueueID `dump:"queueId"`
 	Group   queend.GroupID `dump:"group,omitzero"` // whose worker has written to the journal
-	At      Address        `dump:"at"`             // of its last message, if it has had one
+	At      Address        `dump:"at"`             // of its last message; zero before the first, NoOffset if that was not imported
 	Home    string         `dump:"home"`           // see JobHome
 	TxnID   string         `dump:"transactionId"`  // of its message or timer
 
@@ -46,6 +46,8 @@ type Run struct {
 	WakeEnded  int64 `dump:"wakeEnded,omitzero"`
 	// Hurried is the time of the last retry that has ended its sleeps and timeouts.
 	Hurried int64 `dump:"hurried,omitzero"`
+	// Unlinked is 0 unless the run was imported with children. Those from this number on are still to be linked to it.
+	Unlinked int64 `dump:"unlinked,omitzero"`
 
 	Parent Parent `dump:"parent,omitzero"`
 
@@ -108,11 +110,11 @@ func (r *Run) flags() [4]*bool {
 	return [...]*bool{&r.Scheduled, &r.Reported, &r.Cancelled, &r.Confidential}
 }
 
-func (r *Run) numbers() [15]*int64 {
+func (r *Run) numbers() [16]*int64 {
 	j := &r.Journal
 	return [...]*int64{
 		&j.Length, &j.Steps, &j.Bytes, &r.Written, &r.WakeEvents, &r.Events, &r.Generation, &r.Hurried, &j.Children,
-		&j.ChildBytes, &r.Children, &r.ChildrenEnded, &r.WakeEnded, &r.Parent.Number, &r.Parent.Depth,
+		&j.ChildBytes, &r.Children, &r.ChildrenEnded, &r.WakeEnded, &r.Parent.Number, &r.Parent.Depth, &r.Unlinked,
 	}
 }
 

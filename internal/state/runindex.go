@@ -39,7 +39,7 @@ func newRunIndex() runIndex {
 
 // place returns the address of the run's message, or zero.
 func (r *Run) place() Address {
-	if r.Scheduled {
+	if r.Scheduled || r.At.Offset == queend.NoOffset {
 		return Address{}
 	}
 	return r.At
@@ -121,6 +121,17 @@ func (s *State) RunAt(q *Queue, at Address) (run Run, found bool) {
 		return s.Run(RunKey{q.Tenant, q.Name, placed.id})
 	}
 	return run, false
+}
+
+// RunOfLetter returns the run of a dead letter. One that was imported without its message has the id of the letter.
+func (s *State) RunOfLetter(l *DeadLetter) (run Run, found bool) {
+	switch {
+	case s.Runs.Len() == 0:
+		return run, false
+	case l.Offset == queend.NoOffset:
+		return s.Run(RunKey{l.Queue.Tenant, l.Queue.Name, l.ID})
+	}
+	return s.RunAt(l.Queue, Address{l.Partition, l.Offset})
 }
 
 // HasJournal reports whether a group's worker must read a journal before it runs a message.

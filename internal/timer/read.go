@@ -20,7 +20,7 @@ type Info struct {
 	MessageID             queend.ID
 	Payload               []byte // as stored (T18); nil in a page
 	Encrypted             bool   // by the broker or the client
-	Follow                bool
+	Follow, Wakes         bool
 	Headers               []byte
 	Producer              *string
 	Cron, TimeZone        string
@@ -36,7 +36,7 @@ func (svc *Service) info(t *stored) Info {
 		Queue: t.Space, Key: t.Name, Partition: b.Partition, DeliverAt: clock.DeliverAt(&t.Timer), TxnID: bytes.Clone(b.TxnID), MessageID: b.ID,
 		Encrypted: b.Encrypted || b.ClientEncrypted, Headers: bytes.Clone(b.Headers), Producer: producerOf(b), Cron: b.Cron, TimeZone: b.Zone,
 		Attempts: t.Attempts, LastError: t.LastError, CreatedAt: clock.Wall(t.Created), UpdatedAt: clock.Wall(cmp.Or(b.Time, t.Created)),
-		Options: produce.OptionsOf(&b.Message), Follow: b.Follows,
+		Options: produce.OptionsOf(&b.Message), Follow: b.Follows, Wakes: t.Wakes,
 	}
 	if t.err != nil {
 		info.LastError = t.err.Error()

@@ -29,7 +29,7 @@ import (
 
 // exportLine is one line of an export. Kind determines which fields are set.
 type exportLine struct {
-	// Kind is queue, flow, flowKey, message, deadLetter, group, filteredGroup, job, kv, timer or empty.
+	// Kind is queue, flow, flowKey, message, deadLetter, group, filteredGroup, job, run, kv, timer or empty.
 	Kind string `json:"kind"`
 
 	Queue         string          `json:"queue"`
@@ -61,7 +61,8 @@ type exportLine struct {
 
 	MissedBy []string `json:"-"` // those of Done that have registered after the message, in the mode "new"
 
-	Job *jobOutcome `json:"job,omitempty"`
+	Job *jobOutcome     `json:"job,omitempty"`
+	Run json.RawMessage `json:"run,omitempty"` // also of a message; see runs.go
 
 	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
@@ -138,6 +139,8 @@ type exporter struct {
 	ciphertexts  int             // timers whose payload is encrypted
 	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
 
+	childQueues map[string]bool // other queues with children that an exported job waits for
+
 	deadEnvelopes int // dead letters whose payload looks encrypted
 	groupNames    []string
 	hasPermits    bool // the namespace of locks was left out
@@ -149,6 +152,7 @@ type partitionName struct{ queue, partition string }
 func newExporter(r *remote.Remote) *exporter {
 	return &exporter{
 		Remote: r, ends: map[partitionName]int64{}, unprotected: map[string]bool{}, seen: map[string]contents{},
+		childQueues: map[string]bool{},
 	}
 }
 
@@ -156,9 +160,9 @@ func ExportCommand(c *command.Console) *cli.Command {
 	r := remote.New(c, "export", "", "print queues and their messages as JSON lines",
 		`Prints queues as JSON lines for queend import: each queue with its options and flow
 policies, its retained messages in partition order and its dead letters, then the
-groups with their cursors, the outcomes of jobs, the key-value store and the pending
-timers. Locks and the state of streams are left out. Takes no lease and moves no
-cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
+groups with their cursors, the outcomes and the steps of jobs, the key-value store
+and the pending timers. Locks and the state of streams are left out. Takes no lease
+and moves no cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 	var queue string
 	r.StringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
 	e := newExporter(r)
@@ -178,6 +182,9 @@ cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 		}
 		fmt.Fprintf(c.Stderr, "%s exported\n", command.Count(e.messages, "message"))
 		e.noteKeyed(queue)
+		if queue != "" {
+			e.noteChildQueues()
+		}
 		e.noteOmissions()
 		if e.ciphertexts+e.deadEnvelopes > 0 && e.NoteWrongKey("the export has ciphertext in place of some payloads") {
 			return exit.Failure
@@ -273,6 +280,9 @@ func (e *exporter) all(queue string) error {
 	err = e.groups(names)
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = e.jobs(names[i])
+	}
+	for i := 0; i < len(names) && err == nil; i++ {
+		timers, err = e.runs(names[i], timers)
 	}
 	if err == nil && queue == "" {
 		err = e.keyValues()

@@ -47,6 +47,7 @@ func (r *groupRanges) at(offset int64) (groups []string) {
 // completions is what the groups will not get of a partition.
 type completions struct {
 	Done, Reserved, Missed, Cancelled []groupRange
+	Journals                          []int64
 	Pauses                            map[string]int64
 	More                              int64 // unless it is 0, Done is complete only before this offset
 }
@@ -73,10 +74,12 @@ func (e *exporter) completions(queue, partition string, from int64) (found compl
 // completionPage is the part of a partition's completions that the export has reached. The zero value has none.
 type completionPage struct {
 	done, reserved, cancelled, missed *groupRanges
+	journals                          []int64
 	end                               int64
 }
 
-// addGroups says in the line of a message which groups will not get it. It replaces the page when that has ended.
+// addGroups says in the line of a message which groups will not get it, and adds its journal. It replaces the page when
+// that has ended.
 func (e *exporter) addGroups(v *exportLine, page *completionPage) error {
 	if *v.Offset >= page.end {
 		found, err := e.completions(v.Queue, v.Partition, *v.Offset)
@@ -85,10 +88,13 @@ func (e *exporter) addGroups(v *exportLine, page *completionPage) error {
 		}
 		page.done, page.reserved = newGroupRanges(found.Done), newGroupRanges(found.Reserved)
 		page.cancelled, page.missed = newGroupRanges(found.Cancelled), newGroupRanges(found.Missed)
-		page.end = cmp.Or(found.More, math.MaxInt64)
+		page.journals, page.end = found.Journals, cmp.Or(found.More, math.MaxInt64)
 	}
 	v.Done, v.OnlyGroup = page.done.at(*v.Offset), cmp.Or(page.reserved.at(*v.Offset)...)
 	v.Cancelled, v.MissedBy = page.cancelled.at(*v.Offset), page.missed.at(*v.Offset)
+	if _, has := slices.BinarySearch(page.journals, *v.Offset); has {
+		return e.addRun(v)
+	}
 	return nil
 }
 

@@ -29,6 +29,9 @@ func (e *exporter) readTimers(queue string) (lines []exportLine, err error) {
 	for _, name := range queues {
 		first := len(lines)
 		err := remote.EachPage(e.TimerPages(name), func(listed *client.Timer) error {
+			if listed.Wakes { // see runs.go
+				return nil
+			}
 			t, err := e.ReadTimer(name, listed.Key)
 			if errors.Is(err, remote.ErrNotPending) {
 				return nil // it has fired or was cancelled since

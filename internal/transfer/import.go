@@ -24,6 +24,7 @@ type importer struct {
 	keyedImport
 	optionsImport
 	jobImport
+	runImport
 	purged, deleted, overwrite bool // the flags
 	permitted                  bool // see checkRole
 
@@ -80,6 +81,7 @@ func newImporter() *importer {
 		statusCounts: map[string]int{}, resumed: map[string]bool{},
 		optionsImport:  optionsImport{withoutPriorities: map[string]bool{}, keepsPriority: map[string]bool{}},
 		unknownOptions: map[string]bool{},
+		runImport:      runImport{awaited: map[jobName][]childLink{}},
 	}
 }
 
@@ -212,6 +214,9 @@ func (m *importer) all(in io.Reader) error {
 	if err := m.marks.end(m.location); err != nil || m.statusCounts["failed"] > 0 {
 		return err
 	}
+	if err := m.linkChildren(); err != nil {
+		return err
+	}
 	return m.resumeRetention()
 }
 
@@ -292,6 +297,14 @@ func (m *importer) apply(v exportLine, size int) error {
 	if err := m.storeFlowKeys(); err != nil { // a pause must be in place before the messages that follow it
 		return err
 	}
+	if v.Run != nil {
+		if err := m.noteAwaited(&v); err != nil {
+			return err
+		}
+	}
+	if v.Kind == "run" {
+		return m.addRun(&v, size)
+	}
 	if v.Kind == "message" {
 		return m.addMessage(&v, size)
 	}
@@ -331,7 +344,7 @@ func (m *importer) apply(v exportLine, size int) error {
 	return fmt.Errorf("%q is no kind of line of an export", v.Kind)
 }
 
-// flush sends the pending messages, dead letters, flow keys, outcomes, keys and timers.
+// flush sends the pending messages, dead letters, flow keys, outcomes, runs, keys and timers.
 func (m *importer) flush() error {
 	if err := m.push(); err != nil {
 		return err
@@ -343,6 +356,9 @@ func (m *importer) flush() error {
 		return err
 	}
 	if err := m.outcomes.flush(m.storeOutcomes); err != nil {
+		return err
+	}
+	if err := m.runs.flush(m.storeRuns); err != nil {
 		return err
 	}
 	return m.flushKeyed()

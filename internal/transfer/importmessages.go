@@ -30,6 +30,8 @@ type message struct {
 	Before    *int64   `json:"before,omitempty"`
 	After     int64    `json:"after,omitempty"`
 
+	Run json.RawMessage `json:"run,omitempty"`
+
 	location string
 	expires  time.Time // zero if it has no lifetime
 }
@@ -133,6 +135,7 @@ func (m *importer) hasSeen(id uint64) bool {
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
 	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
+	msg.Run = v.Run
 	msg.OriginalID, msg.OriginalTransactionID, msg.Cancelled = v.OriginalID, v.OriginalTransactionID, v.Cancelled
 	if _, valid := consume.ParseTime(v.Time); !valid { // another tool may have written the line
 		msg.Time = ""

@@ -91,6 +91,8 @@ func (f *undoFilter) admit(v *exportLine) bool {
 	case "job":
 		lostSome := v.Job.Ranges != nil && f.lostMessage(v.Job.Partition, &v.Job.Ranges[0][0])
 		return lostRest || lostSome || f.lostMessage(v.Job.Partition, v.Job.Offset) || f.lostTimer(v.Job.TimerKey)
+	case "run":
+		return lostRest || f.lostTimer(v.Key)
 	case "timer":
 		return f.admitTimer(v)
 	}
@@ -113,7 +115,7 @@ func (f *undoFilter) isErased(v *exportLine) bool {
 	partition := v.Partition
 	if v.Job != nil {
 		partition = v.Job.Partition
-	} else if !slices.Contains([]string{"message", "deadLetter", "timer"}, v.Kind) {
+	} else if !slices.Contains([]string{"message", "deadLetter", "run", "timer"}, v.Kind) {
 		return false
 	}
 	return slices.ContainsFunc(f.erasures,

@@ -8,14 +8,16 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
+	"queend/api/internal/jobapi"
+	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 )
 
 type messagesBody struct {
-	Items  httpx.List[exportedMessage, admin.ImportMessage] `json:"items" max:"1000"`
-	Purged bool                                             `json:"purged,omitempty"`
+	Items  httpx.List[exportedMessage, checkedMessage] `json:"items" max:"1000"`
+	Purged bool                                        `json:"purged,omitempty"`
 }
 
 type exportedMessage struct {
@@ -39,10 +41,18 @@ type exportedMessage struct {
 	Missed    bool       `json:"missed,omitempty"`
 	Before    *int64     `json:"before,omitempty"`
 	After     int64      `json:"after,omitempty"`
+
+	Run *jobapi.ImportedRun `json:"run,omitempty" schema:"any"`
 }
 
-func (m exportedMessage) Check() (admin.ImportMessage, error) {
-	out := admin.ImportMessage{
+type checkedMessage struct {
+	admin.ImportMessage
+	run *job.ExportedRun
+}
+
+func (m exportedMessage) Check() (checkedMessage, error) {
+	out := checkedMessage{run: (*job.ExportedRun)(m.Run)}
+	out.ImportMessage = admin.ImportMessage{
 		Offset: queend.NoOffset, Time: int64(m.Time), Done: m.Done, OnlyGroup: m.OnlyGroup, Repeated: m.Repeated,
 		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After), Cancelled: m.Cancelled,
 	}
@@ -88,12 +98,17 @@ var _ = Routes.Add("POST /internal/import/messages", httpx.AdminOnly, httpx.ByHa
 	httpx.AnswerBody("import", importMessages), httpx.Strict)
 
 func importMessages(ctx context.Context, r *httpx.Request, body *messagesBody) (*importedMessages, error) {
+	in := admin.MessageImport{Tenant: r.Tenant, Producer: r.Producer, Purged: body.Purged}
 	for i := range body.Items {
-		if !r.MayUse(body.Items[i].Queue) {
+		m := &body.Items[i]
+		if !r.MayUse(m.Queue) {
 			return nil, httpx.ErrResponded
 		}
+		if m.run != nil {
+			m.Attach, m.AttachedBytes = r.Broker.Jobs.Attacher(m.run), m.run.Size()
+		}
+		in.Messages = append(in.Messages, m.ImportMessage)
 	}
-	in := admin.MessageImport{Tenant: r.Tenant, Producer: r.Producer, Messages: body.Items, Purged: body.Purged}
 	results, cursors, err := r.Broker.Admin.ImportMessages(ctx, in)
 	out := &importedMessages{make([]importedMessage, len(results)), cursors}
 	for i, res := range results {
@@ -115,7 +130,8 @@ type completions struct {
 	Reserved []groupRange `json:"reserved"`
 	Missed   []groupRange `json:"missed"`
 
-	Cancelled []groupRange `json:"cancelled,omitempty"` // the group "" stands for all
+	Cancelled []groupRange    `json:"cancelled,omitempty"` // the group "" stands for all
+	Journals  []queend.Offset `json:"journals,omitempty"`
 
 	Pauses map[string]int64 `json:"pauses,omitempty"`
 	More   int64            `json:"more,omitempty"`
@@ -141,7 +157,7 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 		return nil, httpx.ErrResponded
 	}
 	found, err := r.Broker.Admin.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
-	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Pauses, int64(found.More)}
+	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Journals, found.Pauses, int64(found.More)}
 	for _, note := range found.Cancelled {
 		out.Cancelled = append(out.Cancelled, groupRange{note.Group, int64(note.At.Offset), int64(note.At.Offset)})
 	}

@@ -77,12 +77,14 @@ func awaitEmpty(ctx context.Context, r *httpx.Request, body *drainRequest) (*dra
 		end = deadline.Add(-time.Second)
 	}
 	for ; ; time.Sleep(drainPause) {
+		before := r.Broker.Jobs.Activity()
 		if err := r.Broker.CatchUp(); err != nil {
 			return nil, err
 		}
 		busy, err := r.Broker.Inspect.Busy(ctx, r.Tenant, body.Queues)
-		if err != nil || len(busy) == 0 || time.Now().After(end) || r.Server.Closing.Load() {
-			return &drained{Empty: len(busy) == 0, Busy: busy}, err
+		isEmpty := len(busy) == 0 && r.Broker.Jobs.Activity() == before
+		if err != nil || isEmpty || time.Now().After(end) || r.Server.Closing.Load() {
+			return &drained{Empty: isEmpty, Busy: busy}, err
 		}
 	}
 }

@@ -57,6 +57,9 @@ func appendTimer(dst []byte, t *timer.Info) []byte {
 	if t.Options.TTLSeconds != 0 {
 		dst = httpx.AppendInt(dst, "ttlSeconds", int64(t.Options.TTLSeconds))
 	}
+	if t.Wakes {
+		dst = httpx.AppendBool(dst, "wakes", true)
+	}
 	if t.Follow {
 		dst = httpx.AppendBool(dst, "follow", true)
 	}

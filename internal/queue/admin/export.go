@@ -14,6 +14,7 @@ import (
 
 // Completions says which messages of a partition each group will not get, as of one moment.
 type Completions struct {
+	Journals  []queend.Offset    // of the messages that have one
 	Start     queend.Offset      // the first retained message
 	Groups    []GroupCompletions // by name
 	Reserved  []state.Reservation
@@ -50,6 +51,7 @@ func (svc *Service) Completions(
 		}
 		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
 		out.addCancels(svc.state, p, from)
+		out.addJournals(svc.state, p, from)
 		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
 			g := p.Queue.Groups[name]
 			pos, exact := delivery.PositionOf(lookup, g, p)
@@ -70,6 +72,22 @@ func (svc *Service) Completions(
 		return Completions{}, err
 	}
 	return out, svc.engine.AwaitAll(ctx)
+}
+
+// addJournals fills Journals from an offset on. If the runs are too many, it lowers More.
+func (c *Completions) addJournals(s *state.State, p *state.Partition, from queend.Offset) {
+	examined := 0
+	for key := range s.RunsIn(p, max(from, p.Start), cmp.Or(c.More, p.End)) {
+		run, _ := s.Run(key)
+		if examined == maxExportedSpans {
+			c.More = run.At.Offset
+			return
+		}
+		examined++
+		if run.HasJournal() {
+			c.Journals = append(c.Journals, run.At.Offset)
+		}
+	}
 }
 
 // addCancels fills Cancelled from an offset on. If they are too many, it sets More.

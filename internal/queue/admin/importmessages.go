@@ -40,6 +40,10 @@ type ImportMessage struct {
 	Repeated  bool          // an earlier message of the export has its transaction id
 	Missed    bool          // it is from this partition, and is appended again if it matches the filter of OnlyGroup
 
+	// Attach, if set, adds the journal of the message to the record that stores it. That takes AttachedBytes.
+	Attach        func(*state.Record, *state.Queue, outcome.Job) error
+	AttachedBytes int64
+
 	// These say how far the import has come in the partition.
 	Before queend.Offset // the first offset that it has written, or math.MaxInt64
 	After  queend.Offset // the offset after the last copy that it has written or found, or 0
@@ -142,7 +146,7 @@ func (in *MessageImport) check(svc *Service) (size int64, err error) {
 		}
 		m.Headers = svc.withOrigin(m.Headers, m.Origin)
 		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)))
-		size += int64((64 + len(m.TxnID)) * len(m.Cancelled))
+		size += int64((64+len(m.TxnID))*len(m.Cancelled)) + m.AttachedBytes
 	}
 	return size, nil
 }
@@ -190,6 +194,9 @@ func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	push.Finish()
 	for k, i := range x.indexes {
 		x.notePushed(i, &pushed[k], push.PartitionOf(&x.items[k]))
+		if err := x.attach(&x.in.Messages[i], &pushed[k], push.PartitionOf(&x.items[k])); err != nil {
+			return err
+		}
 	}
 	x.noteRestored()
 	if err := x.checkConflation(); x.unready || err != nil {
@@ -277,6 +284,18 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 	if q != nil && len(m.Done) > 0 {
 		x.markDone(m, cmp.Or(x.partitionOf(m), x.svc.plannedPartition(q, m.Partition, partition)), res.Offset)
 	}
+}
+
+func (x *messagePlan) attach(m *ImportMessage, res *produce.PushResult, partition queend.PartitionID) error {
+	if m.Attach == nil || res.Status != produce.PushQueued {
+		return nil
+	}
+	q := x.svc.state.Queue(x.in.Tenant, m.Queue)
+	if q == nil {
+		return engine.NoSuchQueue(m.Queue)
+	}
+	at := state.Address{Partition: partition, Offset: res.Offset}
+	return m.Attach(x.rec, q, outcome.Job{Home: state.JobHome(m.Partition), ID: res.TxnID, At: at})
 }
 
 // noteRestored lets the new copies of purged messages keep what is recorded about their originals (J2).

@@ -91,7 +91,7 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 // moveRun gives the journal of the dead letter's job to its replay into the same queue (W8).
 func (r *replay) moveRun(rec *state.Record, to outcome.Job) {
 	letter, s := r.chosen, r.svc.state
-	run, found := s.RunAt(letter.Queue, state.Address{Partition: letter.Partition, Offset: letter.Offset})
+	run, found := s.RunOfLetter(letter)
 	if !found || r.item.Queue != letter.Queue.Name {
 		return
 	}

@@ -1,0 +1,204 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/api"
+	"queend/api/wire"
+	"queend/internal/cli/exit"
+	"queend/internal/engine"
+)
+
+// takenJob is a delivery of a job with steps.
+type takenJob struct {
+	s *testBroker
+
+	Queue, TransactionID, PartitionID, LeaseID, ID, OriginalID string
+	Data                                                       json.RawMessage
+	Journal                                                    bool
+}
+
+// takeJob waits for the next job of a queue.
+func (s *testBroker) takeJob(queue string) *takenJob {
+	s.Helper()
+	var popped struct{ Messages []*takenJob }
+	query := url.Values{"wait": {"true"}, "timeout": {"20000"}}
+	assert.NilError(s, s.client().Get(s.Context(), "/api/v1/pop/queue/"+queue, query, &popped))
+	assert.Equal(s, len(popped.Messages), 1)
+	popped.Messages[0].s = s
+	return popped.Messages[0]
+}
+
+// send posts the members of a body to a route of the job.
+func (j *takenJob) send(route, members string) *takenJob {
+	j.s.Helper()
+	body := json.RawMessage(fmt.Sprintf(`{"leaseId":%q,%s}`, j.LeaseID, members))
+	_, err := j.s.client().Call(j.s.Context(), http.MethodPost,
+		"/api/v1/jobs/"+j.Queue+"/"+j.TransactionID+"/"+route, nil, body)
+	assert.NilError(j.s, err)
+	return j
+}
+
+func (j *takenJob) firstStep(value string) *takenJob {
+	return j.send("steps", `"sequence":1,"kind":"step","name":"one","value":`+value)
+}
+
+func (j *takenJob) ack(status string, result any) {
+	j.s.post("/api/v1/ack", map[string]any{
+		"transactionId": j.TransactionID, "partitionId": j.PartitionID, "leaseId": j.LeaseID, "status": status,
+		"result": result,
+	})
+}
+
+func (s *testBroker) pushWorkflow(id string, delayMS int) {
+	item := map[string]any{"queue": "q", "transactionId": id, "payload": id, "preset": "jobs", "delayMs": delayMS}
+	s.post("/api/v1/push", map[string]any{"items": []any{item}})
+}
+
+// wantRun checks the state of a job of q and its journal, such as "waiting step=1".
+func (s *testBroker) wantRun(id, want string) {
+	s.Helper()
+	var job wire.Job
+	var journal wire.Journal
+	assert.NilError(s, s.client().Get(s.Context(), "/api/v1/jobs/q/"+id, nil, &job))
+	assert.NilError(s, s.client().Get(s.Context(), "/api/v1/jobs/q/"+id+"/journal", nil, &journal))
+	got := []string{string(job.State)}
+	for _, x := range journal.Entries {
+		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s=%s%s", x.Kind, x.State, string(x.Value)), "="))
+	}
+	assert.Equal(s, strings.Join(got, " "), want)
+}
+
+// withWorkflows gives q a job with steps in each state, and returns the first delivery of the one that sleeps.
+func (s *testBroker) withWorkflows() (sleeper *takenJob) {
+	s.pushWorkflow("asleep", 0)
+	sleeper = s.takeJob("q").firstStep("1").send("suspend", `"events":0`)
+	s.pushWorkflow("dead", 0)
+	s.takeJob("q").firstStep("2").ack("dlq", nil)
+	s.pushWorkflow("running", 0)
+	s.takeJob("q").firstStep("3")
+	s.pushWorkflow("delayed", 3_600_000)
+	s.post("/api/v1/jobs/q/delayed/events", map[string]any{"name": "early", "value": 4})
+	return sleeper
+}
+
+func (s *testBroker) wantWorkflows(sleeper *takenJob) {
+	s.Helper()
+	s.wantRun("asleep", "suspended step=1")
+	s.wantRun("dead", "failed step=2")
+	s.wantRun("running", "waiting step=3")
+	s.wantRun("delayed", "suspended event=4")
+
+	running := s.takeJob("q")
+	assert.Assert(s, running.Journal)
+	running.send("steps", `"sequence":2,"kind":"step","name":"two"`).ack("completed", nil)
+	s.wantRun("running", "completed step=3 step")
+
+	s.post("/api/v1/jobs/q/asleep/events", map[string]any{"name": "go"})
+	woken := s.takeJob("q")
+	assert.Equal(s, fmt.Sprint(string(woken.Data), woken.Journal, woken.OriginalID), `"asleep"true`+sleeper.ID)
+	woken.ack("completed", nil)
+
+	s.post("/api/v1/jobs/q/dead/retry", map[string]any{})
+	assert.Assert(s, s.takeJob("q").Journal)
+	s.wantRun("dead", "running step=2")
+}
+
+func TestAnImportKeepsTheStepsOfJobs(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	sleeper := from.withWorkflows()
+	export := from.do("export")
+	to.importLines(export)
+	to.importLines(export)
+	to.wantWorkflows(sleeper)
+
+	to.importLines(export)
+	to.wantRun("asleep", "completed step=1 event")
+	assert.Equal(t, to.broker.Timers.Stats().Pending, 1)
+}
+
+func TestADeadLetterKeepsItsStepsWithoutItsMessage(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.pushWorkflow("dead", 0)
+	from.takeJob("q").firstStep("2").ack("dlq", nil)
+	from.do("queue purge q -yes")
+	to.importLines(from.do("export"))
+	to.broker.Jobs.EndRuns(engine.Request)
+	to.wantRun("dead", "failed step=2")
+	to.post("/api/v1/jobs/q/dead/retry", map[string]any{})
+	assert.Assert(t, to.takeJob("q").Journal)
+}
+
+func TestADeletedQueueIsRestoredWithTheStepsOfItsJobs(t *testing.T) {
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
+	sleeper := u.withWorkflows()
+	u.do("queue delete q -yes")
+	u.broker.Jobs.EndRuns(engine.Request)
+	u.restoreAll()
+	u.wantRun("asleep", "suspended step=1")
+	u.wantRun("dead", "failed step=2")
+	u.wantRun("running", "waiting step=3")
+	u.post("/api/v1/jobs/q/asleep/events", map[string]any{"name": "go"})
+	u.takeJob("q")
+	assert.Equal(t, u.takeJob("q").OriginalID, sleeper.ID)
+}
+
+// withChildren gives q a parent whose children in kids have completed, sleep, wait and are delayed.
+func (s *testBroker) withChildren() {
+	const child = `{"queue":"kids","payload":1}`
+	s.pushWorkflow("parent", 0)
+	s.takeJob("q").send("steps", `"sequence":1,"kind":"children","name":"kids","items":[`+
+		strings.Repeat(child+",", 3)+`{"queue":"kids","payload":1,"delayMs":3600000}]`).
+		send("suspend", `"childrenEnded":4`)
+	s.takeJob("kids").ack("completed", 1)
+	s.takeJob("kids").firstStep("1").send("suspend", `"events":0`)
+	s.broker.Jobs.EndRuns(engine.Request)
+}
+
+func TestAnImportedParentWaitsForItsChildren(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.withChildren()
+	export := from.do("export")
+	isFirst := true
+	to.through(func(path string) bool {
+		if path == "/internal/import/runs" && isFirst { // a child ends before it is linked
+			isFirst = false
+			to.takeJob("kids").ack("completed", 3)
+		}
+		return true
+	}).run(exit.OK, export, "import")
+	to.importLines(export)
+	to.broker.Jobs.EndRuns(engine.Request)
+	to.wantRun("parent", "suspended children child=completed1 child=completed3")
+
+	var waiting wire.Children
+	assert.NilError(t, to.client().Get(t.Context(), "/api/v1/jobs/q/parent/children", nil, &waiting))
+	assert.Equal(t, len(waiting.Jobs), 2)
+	for i, child := range waiting.Jobs {
+		to.post("/api/v1/jobs/kids/"+child.ID+"/retry", map[string]any{})
+		to.takeJob("kids").ack("completed", 2+2*i)
+	}
+	to.takeJob("q")
+	to.wantRun("parent", "running children child=completed1 child=completed3 child=completed2 child=completed4")
+}
+
+func TestAnImportedParentDoesNotWaitForChildrenThatAreMissing(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.withChildren()
+	from.contains(from.stderrOf(exit.OK, "export", "-queue", "q"), `wait for children in "kids"`)
+	to.do("queue configure kids -create -jobs")
+	to.importLines(from.do("export -queue q"))
+	to.takeJob("q")
+	to.wantRun("parent", "running children child=completed1 child=done child=done child=done")
+}
