@@ -29,7 +29,13 @@ func TestACutMultiplexedConnectionLosesAndDoublesNothing(t *testing.T) {
 			if !cutsPush {
 				cuts += r.cutUpgraded()
 			}
-			r.next(data).finish(nil)
+			stepped := r.next(data)
+			stepped.finish(nil)
+			// A step is not repeated if its outcome is unknown. Its job fails, unless the step has reached the broker.
+			if stepped.Note != "ok" && d.do(command{Do: "result", ID: id}).State == "failed" {
+				d.do(command{Do: "retry", ID: id})
+				r.then(r.next(data), action{Do: "step", To: "out"}).finish(nil)
+			}
 			d.ends(id, "completed", nil)
 			want = append(want, strconv.Itoa(data))
 		}
