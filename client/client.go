@@ -4,7 +4,8 @@
 //
 // An application gets a client from [Open]. It defines background jobs as a [Task], and runs
 // them with [Client.Work]. [Client.Push] and [Client.Consume] do the same for plain messages,
-// with Queen's defaults. [Client.Job] follows either by its id.
+// with Queen's defaults. [Client.Job] follows either by its id. With [Step], [Sleep], [Event]
+// and [Children], a job becomes a workflow that goes on where it has stopped.
 package client
 
 import (
@@ -92,8 +93,8 @@ type Config struct {
 // Every request is retried if it certainly had no effect: the connection could not be
 // made, or the broker asked for a retry. If a request may have been carried out, it is
 // retried only if it is a read, a push, a completed ack with a lease, an extension, a
-// release, a configure, the scheduling of timers, the progress or the cancel of a job, or the
-// acquiring or renewal of a lock with an owner. Any other call then returns
+// release, a configure, the scheduling of timers, the progress or the cancel of a job, an
+// event, or the acquiring or renewal of a lock with an owner. Any other call then returns
 // [ErrOutcomeUnknown].
 //
 // A URL with the wrong scheme or an untrusted certificate is not retried.

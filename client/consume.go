@@ -47,6 +47,10 @@ type ConsumeOptions struct {
 	// Where is the filter of the group, as in [Pop]. Consume returns an error if the group has another one, so
 	// leave it out in workers that should follow a [Client.SetFilter].
 	Where string
+
+	// ReplaySteps is for tests. It suspends a job for no time after each [Step] that has run, so that its handler
+	// starts from the top. That exposes effects outside steps, and code that does not take the same path again.
+	ReplaySteps bool
 }
 
 const (

@@ -83,9 +83,14 @@ func (r *run) do(ctx context.Context) {
 			r.report(fmt.Errorf("message %q: %w", m.JobID(), crash))
 			panic(crash.value)
 		}
+		if w, waits := err.(*wake); waits {
+			err = hand.suspend(w)
+		}
 		switch {
 		case hand.completed.Load(): // which has also completed the earlier messages of the partition
 			acks = slices.DeleteFunc(acks, func(ack Ack) bool { return ack.PartitionID == m.PartitionID })
+		case hand.letGo.Load():
+			failed[m.PartitionID] = true
 		case err == nil:
 			acks = append(acks, hand.completion())
 		case hand.cancelled.Load(): // this ack ends the job, and is no failure (J6)

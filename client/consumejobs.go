@@ -37,9 +37,7 @@ func SetProgress(ctx context.Context, v any) error {
 	if !ok {
 		return errNoHandler
 	}
-	m := &hand.message
-	ref := JobRef{Queue: m.Queue, ID: m.TransactionID, Partition: m.Partition}
-	cancelled, err := hand.run.client.SetJobProgress(ctx, ref, m.LeaseID, v)
+	cancelled, err := hand.run.client.SetJobProgress(ctx, hand.ref(), hand.message.LeaseID, v)
 	switch {
 	case cancelled:
 		hand.cancel()

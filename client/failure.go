@@ -154,6 +154,9 @@ type panicError struct {
 
 // newPanicError must be called by the deferred function that has recovered value.
 func newPanicError(value any) *panicError {
+	if crash, ok := value.(*panicError); ok { // Concurrently has passed it on, with the stack of its goroutine
+		return crash
+	}
 	var callers [64]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
 	crash := &panicError{value: value}

@@ -13,6 +13,8 @@ import (
 // [ErrJobCancelled] or [ErrJobTimedOut]. An error returned after that does not count as a failure, unless
 // it comes from [FailAfter]. A Handler may call [SetProgress], [Log] and [SetResult]. It must not ack the
 // message itself, except through [Complete].
+//
+// The handler of a job may also be a workflow of [Step], [Sleep], [Event] and [Children].
 type Handler func(ctx context.Context, m Message) error
 
 // ErrHandlersHang ends a worker when as many of its handlers as its Concurrency go on after their time limit.
@@ -35,6 +37,9 @@ type inHand struct {
 	cancelled atomic.Bool
 	log       jobLog
 
+	replay atomic.Pointer[replay] // nil unless the handler uses durable steps
+	letGo  atomic.Bool            // the job gets no ack, because it is suspended or the broker has refused its lease
+
 	// These derive from the contexts of the run, so that a cancel ends no other handler.
 	leased, working   context.Context
 	endLease, endWork context.CancelCauseFunc
@@ -46,6 +51,12 @@ func (r *run) take(m Message, earlier []Ack, later []Message) *inHand {
 	hand.leased, hand.endLease = context.WithCancelCause(r.leased)
 	hand.working, hand.endWork = context.WithCancelCause(r.working)
 	return hand
+}
+
+// ref names the job for the requests that carry its lease, from which the broker knows the group.
+func (hand *inHand) ref() JobRef {
+	m := &hand.message
+	return JobRef{Queue: m.Queue, ID: m.TransactionID, Partition: m.Partition}
 }
 
 // call runs a handler in a goroutine of its own, so that it can leave one behind that hangs.
@@ -78,6 +89,9 @@ func (hand *inHand) call(h TaskHandler) error {
 func (hand *inHand) timeOut(done <-chan error, after time.Duration) error {
 	hand.stop(ErrJobTimedOut)
 	err := hand.awaitOrLeave(done)
+	if _, waits := err.(*wake); waits {
+		return err
+	}
 	if err != nil { // a failure even if the handler asks for a free retry, or if its hanging stops the worker
 		return FailAfter(0, fmt.Errorf("timed out after %v: %w", after, err))
 	}
@@ -96,6 +110,9 @@ func (hand *inHand) invoke(handle Handler, done chan<- error) {
 	err = usable(handle(context.WithValue(hand.working, inHandKey{}, hand), hand.message))
 	if step := hand.unsettled.Load(); err == nil && step != nil {
 		err = *step
+	}
+	if p := hand.replay.Load(); p != nil {
+		err = p.finish(err)
 	}
 }
 

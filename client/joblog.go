@@ -70,13 +70,11 @@ var errLogFull = errors.New("the broker has no room for them")
 
 // sendLines does not repeat its request after a lost response, which could store the lines twice.
 func (hand *inHand) sendLines(lines []string) error {
-	m := &hand.message
 	// Not the context of the handler, which may want to say why it stops.
 	ctx, cancel := context.WithTimeout(context.Background(), hand.run.lease.patienceForLog())
 	defer cancel()
-	ref := JobRef{Queue: m.Queue, ID: m.TransactionID, Partition: m.Partition}
-	body := map[string]any{"leaseId": m.LeaseID, "lines": lines}
-	out, err := callJob[wire.LogStored](ctx, hand.run.client, ref, false, "log", body)
+	body := map[string]any{"leaseId": hand.message.LeaseID, "lines": lines}
+	out, err := callJob[wire.LogStored](ctx, hand.run.client, hand.ref(), false, "log", body)
 	if out.Cancelled {
 		hand.cancel()
 	}

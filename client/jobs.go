@@ -20,6 +20,7 @@ const (
 	JobWaiting   = wire.JobWaiting
 	JobRunning   = wire.JobRunning
 	JobRetrying  = wire.JobRetrying
+	JobSuspended = wire.JobSuspended
 	JobCompleted = wire.JobCompleted
 	JobFailed    = wire.JobFailed
 	JobExpired   = wire.JobExpired
@@ -82,7 +83,7 @@ func callJob[T any](
 		return out, err
 	}
 	method, path := http.MethodGet, api("jobs", ref.Queue, ref.ID)
-	query := queryOf(map[string]string{"partition": ref.Partition, "group": ref.Group})
+	query := ref.query()
 	if action != "" {
 		method, path = http.MethodPost, path+Path(action)
 	} else {
@@ -223,8 +224,9 @@ func (c *Client) CancelJob(ctx context.Context, ref JobRef) (Job, error) {
 	return callJob[Job](ctx, c, ref, true, "cancel", nil)
 }
 
-// RetryJob makes a scheduled or retrying job due now, or replays a failed one to its group. For a job in another state
-// it returns an [Error] with the status 409. It is not repeated after an unknown outcome.
+// RetryJob makes a scheduled or retrying job due now, or replays a failed one to its group. It wakes a suspended job,
+// and ends its sleeps and timeouts. For a job in another state it returns an [Error] with the status 409. It is not
+// repeated after an unknown outcome.
 func (c *Client) RetryJob(ctx context.Context, ref JobRef) (Job, error) {
 	return callJob[Job](ctx, c, ref, false, "retry", nil)
 }

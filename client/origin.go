@@ -58,6 +58,11 @@ var marks = map[string][]string{
 	},
 }
 
+// jobMarks replaces marks for some routes below a job, by their last segment.
+var jobMarks = map[string][]string{
+	"events": {"number"}, "journal": {"entries"}, "restart": {"state"}, "suspend": {"state"},
+}
+
 // checkOrigin returns a foreign [Error] for a success that the broker cannot have sent to a request for target.
 func (r response) checkOrigin(method, target string) error {
 	path, _, _ := strings.Cut(target, "?")
@@ -75,6 +80,11 @@ func (r response) checkOrigin(method, target string) error {
 func (r response) fits(method, route string) bool {
 	first, _, _ := strings.Cut(route, "/")
 	members, isKnown := marks[first]
+	if first == "jobs" && strings.Count(route, "/") == 3 {
+		if own, ok := jobMarks[route[strings.LastIndexByte(route, '/')+1:]]; ok {
+			members = own
+		}
+	}
 	body := bytes.TrimSpace(r.body)
 	switch {
 	case !isKnown:

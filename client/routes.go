@@ -206,6 +206,8 @@ type Message struct {
 
 	// OriginalTransactionID is set after a replay into its own queue, which gives it a new TransactionID.
 	OriginalTransactionID string `json:"originalTransactionId,omitempty"`
+
+	HasJournal bool `json:"journal,omitempty"` // the job has steps or events from before this delivery
 }
 
 // JobID returns the id that the push of m returned. It stays the same when the job is retried, so it serves

@@ -22,6 +22,11 @@ func Complete(ctx context.Context, t Transaction) (Committed, error) {
 	if !ok {
 		return Committed{}, errors.New("only a handler of Consume can complete its message, with its own context")
 	}
+	if p := hand.replay.Load(); p != nil {
+		if err := p.mayComplete(ctx); err != nil {
+			return Committed{}, err
+		}
+	}
 	if !hand.stepping.CompareAndSwap(false, true) {
 		return Committed{}, errors.New("the handler has already completed its message")
 	}

@@ -37,6 +37,8 @@ type (
 	JobAttempt       = wire.JobAttempt
 	JobCounts        = wire.JobCounts
 	JobState         = wire.JobState
+	Journal          = wire.Journal
+	JournalEntry     = wire.JournalEntry
 	KVNamespace      = wire.KeyCount
 	KVQuery          = wire.KVListing
 	Lease            = wire.LiveLease
