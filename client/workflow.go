@@ -15,7 +15,7 @@ import (
 type StepOption int
 
 // Catch records an error of the function too. The step then returns it as a [*StepError], now and at each replay.
-// An error after the end of the step's context, as at a shutdown, is not recorded.
+// A [RetryAfter] is not recorded, nor is an error after the end of the step's context, as at a shutdown.
 const Catch StepOption = 1
 
 // StepError is the recorded error of a step with [Catch].
@@ -83,7 +83,7 @@ func (b *branch) endStep(
 		return nil, failure
 	case failure != nil && ctx.Err() != nil: // it was interrupted, which says nothing about the step
 		return nil, failure
-	case failure != nil && !catches:
+	case failure != nil && !catches, asksForRetry(failure):
 		b.failures = append(b.failures, failure)
 		return nil, failure
 	case failure != nil:
@@ -100,6 +100,11 @@ func (b *branch) endStep(
 		return nil, b.parent.suspend(wake{Until: longAgo})
 	}
 	return &JournalEntry{Value: request.Value, Error: request.Error}, nil
+}
+
+func asksForRetry(err error) bool {
+	delayed, ok := errors.AsType[delayError](err)
+	return ok && delayed.status == AckRetry
 }
 
 // decodeRecorded ignores fields that T lacks, because an older version of the handler may have recorded them.

@@ -4,6 +4,7 @@ import { check } from './support/appearance.js';
 import { WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
 import { fillFlow, fillJobs, fillShop, fillState } from './support/shop.js';
+import { fillWorkflow } from './support/workflow.js';
 
 test.use({ settings: WITH_TOKENS });
 
@@ -29,6 +30,10 @@ const VIEWS = {
     ['queues/exports/jobs/scheduled-1', 'Show the timer', ['Run now']],
     ['queues/exports/jobs/completed-1', 'Result'],
     ['messages?by=transactionId&text=scheduled-1', 'Jobs with this id'],
+  ],
+  'workflows': [
+    ['queues/checkout/jobs', 'order-7', ['Wake']],
+    ['queues/checkout/jobs/order-7', 'out of stock', ['Send an event', 'Show', 'Retry from here']],
   ],
   'timers and state': [
     ['timers/orders', 'Europe/Rome', ['Cancel', 'Fire now', 'Cancel many']],
@@ -59,6 +64,7 @@ for (const [name, views] of Object.entries(VIEWS)) {
     await fillState(broker);
     await fillFlow(broker);
     await fillJobs(broker);
+    await fillWorkflow(broker);
     await broker.configure(`a-long-name-${'x'.repeat(200)}`);
     await ui.signIn({ role: 'admin', sub: 'olga' });
     for (const [route, text, buttons = []] of views) {

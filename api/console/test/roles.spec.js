@@ -1,6 +1,7 @@
 import { tokenFor, WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
 import { fillFlow, fillJobs, fillShop, fillState } from './support/shop.js';
+import { fillWorkflow } from './support/workflow.js';
 
 test.use({ settings: WITH_TOKENS });
 
@@ -18,6 +19,9 @@ const OFFERS = {
   'queues/exports/jobs?state=retrying': { work: ['Push a message', 'Retry', 'Cancel'], admin: ['Purge', 'Delete'] },
   'queues/exports/jobs/scheduled-1': { all: ['Copy', 'Download'], work: ['Run now', 'Cancel the job'], admin: [] },
   'queues/exports/jobs/failed-1': { all: ['Copy', 'Download'], work: ['Retry'], admin: [] },
+  'queues/checkout/jobs/order-7': {
+    all: ['Copy', 'Download', 'Show'], work: ['Send an event', 'Wake', 'Cancel the job', 'Retry from here'], admin: [],
+  },
   'dead-letters?queue=orders': { work: ['Replay all', 'Delete all', 'Replay', 'Delete'], admin: [] },
   'timers/orders': { work: ['Fire now', 'Cancel'], admin: ['Cancel many'] },
   'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Fire now', 'Cancel the timer'], admin: [] },
@@ -35,6 +39,7 @@ for (const [role, levels] of [['admin', ['work', 'admin']], ['read-write', ['wor
     await fillState(broker);
     await fillFlow(broker);
     await fillJobs(broker);
+    await fillWorkflow(broker);
     await ui.signIn({ role, sub: 'olga' });
     await expect(page.getByRole('banner')).toContainText(`olga · ${role}`);
     for (const [route, offers] of Object.entries(OFFERS)) {

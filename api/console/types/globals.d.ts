@@ -43,6 +43,8 @@ declare global {
   type KeyLimits = NonNullable<Flow['perKey']>;
   type ListedMessage = Answer<'/api/v1/messages'>['messages'][number];
   type Job = Answer<'/api/v1/jobs/{queue}/{txn}'>;
+  type Journal = Answer<'/api/v1/jobs/{queue}/{txn}/journal'>;
+  type JournalEntry = Journal['entries'][number];
   type DeadLetter = Answer<'/api/v1/dlq'>['messages'][number];
   type Timer = NonNullable<Answer<'/api/v1/timers/{queue}'>['rows']>[number];
   type KVRow = Answer<'/api/v1/resources/kv/list', 'post'>['rows'][number];

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,37 +17,48 @@ import (
 func JobCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "job", "follow, cancel and retry jobs",
 		"Works on jobs, which are messages that are named by their queue and transaction id.",
-		jobListCommand(c), jobFindCommand(c), jobShowCommand(c), jobWaitCommand(c), jobCancelCommand(c),
-		jobRetryCommand(c))
+		jobListCommand(c), jobFindCommand(c), jobShowCommand(c), jobStepsCommand(c), jobChildrenCommand(c),
+		jobWaitCommand(c), jobSendCommand(c), jobCancelCommand(c), jobRetryCommand(c))
 }
 
 const jobGroupUsage = "consumer group; needed if the queue has several"
 
 // jobAction is Action for a command whose arguments are a queue and up to most ids. It adds -group and -partition.
 func (r *Remote) jobAction(most int, groupUsage string, run func(refs []client.JobRef) int) *cli.Command {
-	var group, partition string
-	r.StringFlag(&group, "group", groupUsage)
-	r.StringFlag(&partition, "partition", "the partition or pool that it was pushed to; needed if several have the id")
+	refsOf := r.jobFlags(groupUsage)
 	return r.Action(2, most, func() int {
-		if err := r.NotEmpty("group", "partition"); err != nil {
+		refs, err := refsOf(r.Args[1:])
+		if err != nil {
 			return r.UsageError(err)
-		}
-		var refs []client.JobRef
-		for _, id := range r.Args[1:] {
-			if id == "" {
-				return r.UsageError(errors.New("the id of the job is empty"))
-			}
-			refs = append(refs, client.JobRef{Queue: r.Arg(0), ID: id, Partition: partition, Group: group})
 		}
 		return run(refs)
 	})
+}
+
+// jobFlags adds -group and -partition, and returns the function that names jobs of the queue in the first argument.
+func (r *Remote) jobFlags(groupUsage string) func(ids []string) ([]client.JobRef, error) {
+	var group, partition string
+	r.StringFlag(&group, "group", groupUsage)
+	r.StringFlag(&partition, "partition", "the partition or pool that it was pushed to; needed if several have the id")
+	return func(ids []string) (refs []client.JobRef, err error) {
+		if err := r.NotEmpty("group", "partition"); err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			if id == "" {
+				return nil, errors.New("the id of the job is empty")
+			}
+			refs = append(refs, client.JobRef{Queue: r.Arg(0), ID: id, Partition: partition, Group: group})
+		}
+		return refs, nil
+	}
 }
 
 func jobName(ref client.JobRef) string { return fmt.Sprintf("job %q of queue %q", ref.ID, ref.Queue) }
 
 var jobColours = map[client.JobState]command.Style{
 	client.JobRunning: command.Cyan, client.JobRetrying: command.Yellow, client.JobCompleted: command.Green,
-	client.JobFailed: command.Red, client.JobExpired: command.Red,
+	client.JobFailed: command.Red, client.JobExpired: command.Red, client.JobSuspended: command.Cyan,
 }
 
 func jobStateCell(job *client.Job) command.Styled {
@@ -59,17 +71,23 @@ func jobStateCell(job *client.Job) command.Styled {
 func jobShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "job show", "QUEUE ID", "show the state, result and history of a job",
 		`Shows what the broker knows of a job, with its payload, and its last attempts with
-their errors and logs. Exits with 6 if it is unknown.`)
+their errors and logs. For a job with steps it also shows the last of those, what it
+waits for, its parent, and its children by state. Exits with 6 if it is unknown.`)
 	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
 		refs[0].WithPayload, refs[0].WithHistory = true, true
-		job, err := Request(r, r.Job, refs[0])
-		switch {
-		case err != nil:
+		found, err := Request(r, r.Job, refs[0])
+		if err != nil {
 			return r.jobLookUpFailed(err)
-		case r.JSON:
+		}
+		job := shownJob{Job: found}
+		err = r.addJournal(&job, refs[0])
+		if r.JSON {
 			r.PrintJSON(&job)
-		default:
-			printJob(c, &job)
+		} else {
+			r.printJob(&job)
+		}
+		if err != nil {
+			return r.Failed(fmt.Errorf("its steps could not be read: %w", err))
 		}
 		return exit.OK
 	})
@@ -84,14 +102,15 @@ func (r *Remote) jobLookUpFailed(err error) int {
 	return r.Failed(err)
 }
 
-func printJob(c *command.Console, job *client.Job) {
-	t := c.NewTable(nil)
+func (r *Remote) printJob(job *shownJob) {
+	t := r.NewTable(nil)
 	row := func(name, value string) {
 		if value != "" {
 			t.Row(name, value)
 		}
 	}
-	t.Row("state", jobStateCell(job))
+	t.Row("state", jobStateCell(&job.Job))
+	job.addJournalRows(t)
 	row("group", job.Group)
 	row("partition", job.Partition)
 	if job.Attempts > 0 {
@@ -117,8 +136,12 @@ func printJob(c *command.Console, job *client.Job) {
 	row("result", command.Compact(job.Result))
 	row("payload", command.Compact(job.Payload))
 	t.Flush()
+	if len(job.timeline) > 0 {
+		r.Printf("\n")
+		r.printTimeline(job.timeline, shownRows, "queend job steps")
+	}
 	for i := range job.History {
-		printAttempt(c, &job.History[i])
+		printAttempt(r.Console, &job.History[i])
 	}
 }
 
@@ -182,14 +205,46 @@ func (r *Remote) cancelJob(ref client.JobRef) int {
 }
 
 func jobRetryCommand(c *command.Console) *cli.Command {
-	r := New(c, "job retry", "QUEUE ID", "run a scheduled, retrying or failed job now",
+	r := New(c, "job retry", "QUEUE ID", "run a scheduled, retrying, suspended or failed job now",
 		`Makes a scheduled or retrying job due now, or replays a failed one to its group with
-a new retry budget. Exits with 1 if the job is in another state.`)
+a new retry budget. Its finished steps do not run again. Wakes a suspended job, and ends
+its sleeps and timeouts. Exits with 1 if the job is in another state.
+
+With -from the command shows what it would do and asks. Without a terminal it then
+needs -yes.`)
+	var from string
+	r.StringFlag(&from, "from", "forget this `STEP` and all later ones, so that they run again")
+	g := r.guard()
 	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
-		job, err := Request(r, r.RetryJob, refs[0])
+		if err := r.NotEmpty("from"); err != nil {
+			return r.UsageError(err)
+		}
+		ref := refs[0]
+		if from == "" && !g.dryRun { // a plain retry destroys nothing
+			return r.retryJob(ref, "")
+		}
+		job, err := Request(r, r.Job, ref)
+		plan := "retry " + jobName(ref)
+		if err == nil && from != "" {
+			plan, err = r.planRetryFrom(ref, from)
+		}
 		if err != nil {
 			return r.Failed(err)
 		}
-		return r.Result(&job, "retried %s, which is now %s", jobName(refs[0]), job.State)
+		preview := map[string]any{"queue": ref.Queue, "id": ref.ID, "dryRun": true}
+		return g.run(fmt.Sprintf("%s; it is %s", plan, job.State), preview, func() int { return r.retryJob(ref, from) })
 	})
+}
+
+func (r *Remote) retryJob(ref client.JobRef, from string) int {
+	job, err := Read(r, func(ctx context.Context) (client.Job, error) {
+		if from == "" {
+			return r.RetryJob(ctx, ref)
+		}
+		return r.RetryJobFrom(ctx, ref, from)
+	})
+	if err != nil {
+		return r.Failed(err)
+	}
+	return r.Result(&job, "retried %s, which is now %s", jobName(ref), job.State)
 }

@@ -14,7 +14,8 @@ import (
 
 // jobStates are in the order of a job's life.
 var jobStates = []string{
-	"scheduled", "waiting", "running", "retrying", "completed", "failed", "expired", "cancelled", "skipped", "done",
+	"scheduled", "waiting", "running", "retrying", "suspended",
+	"completed", "failed", "expired", "cancelled", "skipped", "done",
 }
 
 var jobCountColumns = command.Columns{
@@ -28,7 +29,7 @@ var jobColumns = command.Columns{
 	{"STATE", "also says if a running job is asked to stop"},
 	{"ATTEMPTS", "its deliveries, if they are known"},
 	{"CREATED", "when it was pushed"},
-	{"NEXT", "when it is due; shown if a job is scheduled or waits for a retry"},
+	{"NEXT", "when it is due; shown if a job is scheduled, suspended or waits for a retry"},
 	{"WORKER", "who has run it last; shown if that is known"},
 	{"PROGRESS", "the first 100 characters; -json prints all"},
 	{"ERROR", "its last error"},

@@ -14,10 +14,14 @@ import { DEFAULT_PARTITION, distinct, lookUp, UNFINISHED } from '../lib/jobs.js'
 export const canCancel = ({ state = '', cancelRequested }) => UNFINISHED.includes(state) && !cancelRequested;
 
 /** @param {Job} job */
-export const canRetry = ({ state, deadLetterId }) => state === 'scheduled' || state === 'retrying' || !!deadLetterId;
+export const canRetry = ({ state, deadLetterId }) =>
+  state === 'scheduled' || state === 'retrying' || state === 'suspended' || !!deadLetterId;
 
 /** @param {Job} job */
-export const retryLabel = ({ state }) => (state === 'scheduled' ? 'Run now' : 'Retry');
+export function retryLabel({ state }) {
+  if (state === 'suspended') return 'Wake';
+  return state === 'scheduled' ? 'Run now' : 'Retry';
+}
 
 /** @param {Job[]} jobs */
 const named = (jobs) => (jobs.length === 1 ? `the job “${clip(jobs[0].id, 100)}”` : plural(jobs.length, 'job'));
@@ -32,8 +36,8 @@ const request = (verb, { queue, id, partition }, group) => call('post', `/api/v1
   { queue, txn: id, partition: partition === DEFAULT_PARTITION ? null : partition, group });
 
 /** @param {Job} job */
-async function recurs({ queue, timerKey }) {
-  return timerKey !== undefined && Boolean((await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey })).cron);
+async function recurs({ queue, state, timerKey }) {
+  return state !== 'suspended' && timerKey !== undefined && Boolean((await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey })).cron);
 }
 
 /**
@@ -97,6 +101,7 @@ function cancelEffect({ state = '' }) {
       + 'The job is not retried, but the worker may still complete it.';
   }
   if (!UNFINISHED.includes(state)) return `It is ${state} already, and stays so.`;
+  if (state === 'suspended') return 'It ends at once, and so do its unfinished descendants. This cannot be undone.';
   return 'It ends at once, and leaves no dead letter. This cannot be undone.';
 }
 
@@ -142,6 +147,7 @@ export function cancelJobs(selection, groups) {
 function retryEffect({ state, group, deadLetterId }) {
   if (state === 'scheduled') return 'It is pushed now instead of at its time, and every group gets it.';
   if (state === 'retrying') return 'Its retry delay ends, so that the next pop can get it.';
+  if (state === 'suspended') return 'Its sleeps and timeouts end now. It goes on waiting for children, and for an event without a timeout.';
   if (deadLetterId) return `Its dead letter is replayed to “${groupName(group)}”, with a new retry budget.`;
   return `It is ${state}${state === 'failed' ? ' without a dead letter' : ''}, so the broker will refuse this.`;
 }
@@ -150,10 +156,10 @@ function retryEffect({ state, group, deadLetterId }) {
 export function retryJobs(selection) {
   const jobs = distinct(selection);
   const early = jobs[0].state === 'scheduled';
-  const verb = early ? 'Pushed' : 'Retried';
+  const verb = { 'Run now': 'Pushed', Wake: 'Woke', Retry: 'Retried' }[retryLabel(jobs[0])];
   const outcomeOf = () => ({ ok: true, text: early ? 'The job is pushed.' : 'The job will run again.' });
   openAction({
-    title: early ? `Run ${named(jobs)} now` : `Retry ${named(jobs)}`,
+    title: early ? `Run ${named(jobs)} now` : `${retryLabel(jobs[0])} ${named(jobs)}`,
     confirm: retryLabel(jobs[0]),
     async plan() {
       // Dead letters are listed with the newest first, and their replays should keep their order.

@@ -17,6 +17,7 @@ export const JOB_STATES = {
   waiting: ['Waiting', 'quiet', 'Not delivered to a worker yet.'],
   running: ['Running', 'busy', 'Leased to a worker.'],
   retrying: ['Retrying', 'notice', 'Delivered before, and to be delivered again.'],
+  suspended: ['Suspended', 'quiet', 'Sleeping, or waiting for an event or its children, without a worker.'],
   completed: ['Completed', 'ok', 'Finished by a worker.'],
   failed: ['Failed', 'problem', 'Set aside as a dead letter, or dropped after the last retry.'],
   expired: ['Expired', 'notice', 'Not finished within the lifetime that the push gave.'],

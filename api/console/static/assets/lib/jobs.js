@@ -3,7 +3,7 @@
 import { APIError, call, get, send } from './api.js';
 
 /** The states in which a job will still run, or is running. */
-export const UNFINISHED = ['scheduled', 'waiting', 'running', 'retrying'];
+export const UNFINISHED = ['scheduled', 'waiting', 'running', 'retrying', 'suspended'];
 
 /** The partition of a message whose push names none. */
 export const DEFAULT_PARTITION = 'Default';
@@ -13,6 +13,12 @@ export const DEFAULT_PARTITION = 'Default';
  * @param {{id: string, partition: string}} job
  */
 export const keyOf = ({ id, partition }) => JSON.stringify([partition, id]);
+
+/**
+ * Returns the parameters that name a job in the routes below it.
+ * @param {Job} job
+ */
+export const paramsOf = ({ queue, id, partition, group }) => ({ queue, txn: id, partition, group });
 
 /**
  * Returns one job for each key, because a request cannot tell the others from it.

@@ -4,8 +4,8 @@
 /** The members of a response that hold what a client has sent. */
 const PAYLOADS = new Set(['"data"', '"payload"', '"value"']);
 
-/** Those of a job. Other responses have a result or a progress that is the broker's. */
-export const JOB_PAYLOADS = new Set(['"payload"', '"progress"', '"result"']);
+/** Those of a job and its journal. Other responses have a result or a progress that is the broker's. */
+export const JOB_PAYLOADS = new Set(['"payload"', '"progress"', '"result"', '"value"']);
 
 /**
  * Parses a response, but leaves each payload as a string with its JSON.

@@ -1,4 +1,4 @@
-// One job as one group has it, with its progress, history, payload and result.
+// One job as one group has it, with its steps, progress, history, payload and result.
 
 import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
 import { groupChooser, JOB_STATES, jobBadge, progressView } from '../components/job.js';
@@ -10,7 +10,8 @@ import { clip, count, dateTime, duration, groupName, relative, upcoming } from '
 import { groupsOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
 import { groupHref, href, jobsHref, messageHref, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
-import { Source } from '../lib/source.js';
+import { refreshAll, Source } from '../lib/source.js';
+import { stepsOf } from './jobsteps.js';
 
 /**
  * @param {Page} page
@@ -29,18 +30,26 @@ export function jobView(page, queue, id) {
     }
     return { groups, group, job: { ...job, payload: full.payload } };
   }, 2);
+  const steps = stepsOf(page, async (signal) => {
+    const { group } = await groupsOf(page, queue, signal);
+    return (await lookUp({ queue, group }, wanted, signal))[0];
+  });
   const list = jobsHref(queue, { group: page.params.get('group') });
   return [
     pageHead({
       title: clip(id, 100),
       trail: [['Overview', href([])], [queue, queueHref(queue)], ['Jobs', list]],
       beside: source.extra(({ job }) => job.state && [jobBadge(job), note(JOB_STATES[job.state]?.[2])]),
-      actions: source.extra(({ groups, group, job }) => [
-        groupChooser(page, { groups, group }, () => source.refresh()),
-        may('work') && canRetry(job) && button(retryLabel(job), () => retryJobs([job])),
-        may('work') && canCancel(job) && button('Cancel the job', () => cancelJobs([job], groups), 'danger'),
-      ]),
+      actions: [
+        source.extra((of) => groupChooser(page, of, refreshAll)),
+        steps.sendButton,
+        source.extra(({ groups, job }) => may('work') && [
+          canRetry(job) && button(retryLabel(job), () => retryJobs([job])),
+          canCancel(job) && button('Cancel the job', () => cancelJobs([job], groups), 'danger'),
+        ]),
+      ],
     }),
+    steps.cards,
     source.view(({ groups, job }) => (job.state ? body(job, groups) : empty('There is no such job',
       `The ${wanted[0]?.partition ? 'partition' : 'queue'} has never had this id, or the job has been removed.`))),
   ];
@@ -106,6 +115,12 @@ const moment = (time, describe = relative) => time && [dateTime(time), ' ', note
 const runTime = ({ state, startedAt }) =>
   (state === 'running' && startedAt ? duration((Date.now() - Date.parse(startedAt)) / 1000) : null);
 
+/** @param {Job} job */
+function nextAttemptLabel({ state, attempts }) {
+  if (state === 'suspended') return 'Wakes at the latest';
+  return attempts ? 'Next attempt' : 'Due';
+}
+
 /**
  * @param {Job} job
  * @param {string[]} groups
@@ -125,7 +140,7 @@ function details(job, groups) {
     ['Started', moment(job.startedAt)],
     ['Running for', runTime(job)],
     ['Lease expires', moment(job.leaseExpiresAt, upcoming)],
-    [job.attempts ? 'Next attempt' : 'Due', moment(job.nextAttemptAt, upcoming)],
+    [nextAttemptLabel(job), moment(job.nextAttemptAt, upcoming)],
     ['Ended', moment(job.endedAt)],
     ['Message', message && link(messageHref(message), `${message.partition}, offset ${message.offset}`)],
     ['Dead letter', deadLetterId && link(href(['dead-letters'], letters), 'Show the dead letter')],

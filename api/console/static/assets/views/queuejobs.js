@@ -19,7 +19,7 @@ import { Source } from '../lib/source.js';
 const REQUESTS = 5;
 
 /** The first of these states that has jobs is shown, unless the address names one. */
-const BY_INTEREST = ['running', 'retrying', 'waiting', 'failed', 'scheduled', 'completed'];
+const BY_INTEREST = ['running', 'retrying', 'waiting', 'failed', 'suspended', 'scheduled', 'completed'];
 
 /** The states whose counts may be too low, and those that have no tab while they are empty. */
 const [SAMPLED, RARE] = [['completed', 'skipped', 'done'], ['skipped', 'done']];
@@ -173,7 +173,8 @@ function stateTabs({ params }, queue, { counts = {}, countsPartial }) {
 const bulkBar = (state, selected, groups) => h('div', { class: 'bulk-bar row job-bar' },
   selected.length === 0 ? note(JOB_STATES[state][2]) : [
     h('span', {}, `${count(selected.length)} selected`),
-    selected.every(canRetry) && button(state === 'scheduled' ? 'Run the selection now' : 'Retry the selection',
+    selected.every(canRetry) && button(
+      state === 'scheduled' ? 'Run the selection now' : `${retryLabel(selected[0])} the selection`,
       () => retryJobs(selected), 'small primary'),
     selected.every(canCancel) && button('Cancel the selection', () => cancelJobs(selected, groups), 'small danger'),
   ]);
@@ -196,6 +197,7 @@ const TIMES = {
   waiting: ['Pushed', (job) => when(job.createdAt)],
   running: ['Started', (job) => when(job.startedAt)],
   retrying: ['Next attempt', (job) => (job.nextAttemptAt ? whenDue(job.nextAttemptAt) : 'due')],
+  suspended: ['Wakes at the latest', (job) => whenDue(job.nextAttemptAt)],
 };
 
 /**
