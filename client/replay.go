@@ -68,7 +68,7 @@ func checkStepName(name string) error {
 	return nil
 }
 
-// failForGood makes the job a dead letter, unless the delivery has broken already. It returns the error of the delivery.
+// failForGood makes the job a dead letter, unless the delivery has broken already. It returns the delivery's error.
 func (p *replay) failForGood(reason error) error {
 	if p.broken == nil {
 		p.broken = fmt.Errorf("%w: %w", ErrDeadLetter, reason)

@@ -138,7 +138,8 @@ func (b *branch) suspend(w wake) error {
 // endsSuspended reports whether a branch whose function has returned err waits. Any error may be the result of an
 // ignored [ErrSuspended], so only that of a step fails the branch instead.
 func (b *branch) endsSuspended(err error) bool {
-	return b.wake != nil && !slices.ContainsFunc(b.failures, func(failure error) bool { return errors.Is(err, failure) })
+	isCause := func(failure error) bool { return errors.Is(err, failure) }
+	return b.wake != nil && !slices.ContainsFunc(b.failures, isCause)
 }
 
 // Concurrently calls functions that have steps, each in a goroutine, and waits until all have returned. One that is

@@ -275,7 +275,8 @@ func TestAChildThatFailsOrIsCancelledFailsItsParentForGood(t *testing.T) {
 	r.cancelJob(child)
 	r.failsWith("j", `^step "c": 2 of 3 children have not completed; job ".+" of queue "kids" is failed: -2: perm`)
 	outcomes := receive(r, failures).Outcomes
-	r.equal([]any{outcomes[0].State, string(outcomes[0].Result), outcomes[1].State}, []any{JobCompleted, "2", JobFailed})
+	r.equal([]any{outcomes[0].State, string(outcomes[0].Result)}, []any{JobCompleted, "2"})
+	r.equal(outcomes[1].State, JobFailed)
 	r.equal([]any{outcomes[2].State, outcomes[2].ID, len(failures)}, []any{JobCancelled, child.ID, 0})
 }
 

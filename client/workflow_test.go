@@ -33,8 +33,10 @@ type workflow struct {
 	errs []error
 }
 
+type workflowHandler func(context.Context, *workflow, Message) (any, error)
+
 // runWorkflow starts a worker, whose handler's value becomes the result of its job.
-func (r *rig) runWorkflow(c *Client, o ConsumeOptions, handle func(context.Context, *workflow, Message) (any, error)) *workflow {
+func (r *rig) runWorkflow(c *Client, o ConsumeOptions, handle workflowHandler) *workflow {
 	w := &workflow{rig: r}
 	o.OnError = func(err error) {
 		w.mu.Lock()
@@ -61,7 +63,7 @@ func (r *rig) runWorkflow(c *Client, o ConsumeOptions, handle func(context.Conte
 }
 
 // workflow pushes a job for each id, and starts a worker with one place.
-func (r *rig) workflow(ids string, handle func(context.Context, *workflow, Message) (any, error)) *workflow {
+func (r *rig) workflow(ids string, handle workflowHandler) *workflow {
 	r.pushJobs(nil, strings.Fields(ids)...)
 	return r.runWorkflow(r.direct, ConsumeOptions{}, handle)
 }
@@ -225,7 +227,8 @@ func TestWorkerProcess(t *testing.T) {
 		t.Skip("it runs only as the child of another test")
 	}
 	r := &rig{T: t}
-	r.runWorkflow(r.open(url), ConsumeOptions{Lease: time.Second}, func(ctx context.Context, w *workflow, _ Message) (any, error) {
+	o := ConsumeOptions{Lease: time.Second}
+	r.runWorkflow(r.open(url), o, func(ctx context.Context, w *workflow, _ Message) (any, error) {
 		if _, err := w.steps(ctx, "a b"); err != nil {
 			return nil, err
 		}
@@ -326,7 +329,8 @@ func TestAStepOutlastsARestartOfTheBroker(t *testing.T) {
 	r := newRig(t)
 	r.pushJobs(withRetries, "j")
 	started, stopped := make(chan bool, 1), make(chan bool)
-	w := r.runWorkflow(r.direct, ConsumeOptions{Lease: time.Minute}, func(ctx context.Context, w *workflow, _ Message) (any, error) {
+	o := ConsumeOptions{Lease: time.Minute}
+	w := r.runWorkflow(r.direct, o, func(ctx context.Context, w *workflow, _ Message) (any, error) {
 		return Step(ctx, "a", func(_ context.Context, key string) (int, error) {
 			w.note("a", key)
 			started <- true
@@ -346,7 +350,8 @@ func TestAShutdownKeepsAFinishedStepAndCatchesNoInterruption(t *testing.T) {
 	r := newRig(t)
 	r.pushJobs(nil, "finishes", "interrupted")
 	started := make(chan bool, 2)
-	w := r.runWorkflow(r.direct, ConsumeOptions{Concurrency: 2}, func(ctx context.Context, w *workflow, m Message) (any, error) {
+	o := ConsumeOptions{Concurrency: 2}
+	w := r.runWorkflow(r.direct, o, func(ctx context.Context, w *workflow, m Message) (any, error) {
 		_, err := Step(ctx, "a", func(ctx context.Context, _ string) (int, error) {
 			started <- true
 			<-ctx.Done()
@@ -423,7 +428,8 @@ func TestTheFirstRunOfAStepReturnsWhatAReplayDoes(t *testing.T) {
 func TestReplayStepsStartsTheHandlerAgainAfterEachStep(t *testing.T) {
 	r := newRig(t, "QUEEN_SKIP_SLEEPS=true")
 	r.pushJobs(nil, "j")
-	w := r.runWorkflow(r.direct, ConsumeOptions{ReplaySteps: true}, func(ctx context.Context, w *workflow, _ Message) (any, error) {
+	o := ConsumeOptions{ReplaySteps: true}
+	w := r.runWorkflow(r.direct, o, func(ctx context.Context, w *workflow, _ Message) (any, error) {
 		if err := Sleep(ctx, "rest", time.Hour); err != nil {
 			return nil, err
 		}
@@ -474,16 +480,24 @@ func TestAMistakeOrALimitEndsInADeadLetterThatSaysSo(t *testing.T) {
 		want string
 		run  func(ctx context.Context) error
 	}{
-		{`name "a" for two steps`, func(ctx context.Context) error { return errors.Join(step(ctx, "a", 1), Sleep(ctx, "a", 0)) }},
+		{`name "a" for two steps`, func(ctx context.Context) error {
+			return errors.Join(step(ctx, "a", 1), Sleep(ctx, "a", 0))
+		}},
 		{`1 to 256 bytes`, func(ctx context.Context) error { return step(ctx, "", 1) }},
 		{`1 to 256 bytes`, func(ctx context.Context) error { return step(ctx, strings.Repeat("n", 257), 1) }},
 		{`step "a": it is not JSON`, func(ctx context.Context) error { return step(ctx, "a", func() {}) }},
 		{`step "a": it is too large`, func(ctx context.Context) error { return step(ctx, "a", large+"x") }},
 		{`restart is not JSON`, func(ctx context.Context) error { return Restart(ctx, func() {}) }},
 		{`could not restart.*413`, func(ctx context.Context) error { return Restart(ctx, strings.Repeat(large, 5)) }},
-		{`step "c".*invalid character`, func(ctx context.Context) error { return children(ctx, Item{Queue: "k", Payload: []byte("x")}) }},
-		{`step "c".*transactionId`, func(ctx context.Context) error { return children(ctx, Item{Queue: "q", TransactionID: "t"}) }},
-		{`step "c".*10,?000`, func(ctx context.Context) error { return children(ctx, doubles(make([]int, 10_001)...)...) }},
+		{`step "c".*invalid character`, func(ctx context.Context) error {
+			return children(ctx, Item{Queue: "k", Payload: []byte("x")})
+		}},
+		{`step "c".*transactionId`, func(ctx context.Context) error {
+			return children(ctx, Item{Queue: "q", TransactionID: "t"})
+		}},
+		{`step "c".*10,?000`, func(ctx context.Context) error {
+			return children(ctx, doubles(make([]int, 10_001)...)...)
+		}},
 		{`step "6\d".*journal.*413`, func(ctx context.Context) (err error) {
 			for i := 0; err == nil; i++ {
 				err = step(ctx, fmt.Sprint(i), large)

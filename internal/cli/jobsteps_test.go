@@ -156,6 +156,6 @@ func TestChildrenAreCountedAndListedByState(t *testing.T) {
 	s.refused(exit.OK, "job children q j", "stopped after 100 rows of 1200")
 	s.refused(exit.Empty, "job children q j -state running", "no running children")
 	s.refused(exit.Usage, "job children q j -state stuck", "suspended")
-	child := strings.Fields(s.lines(s.do("job children q j"))[1])[1]
+	child := fmt.Sprint(s.lines(s.do("job children q j -json"))[0]["id"])
 	s.contains(s.plainLines("job show kids "+child), `parent job "j" of queue "q"`)
 }

@@ -19,8 +19,10 @@ test('each state has a tab with its count and its jobs', async ({ ui, broker }) 
   await fillJobs(broker);
   await ui.open('queues/exports');
   await ui.link('Jobs').click();
-  await expect(states(ui)).toHaveText(
-    ['Scheduled 1', 'Waiting 2', 'Running 1', 'Retrying 1', 'Suspended 0', 'Completed 1', 'Failed 1', 'Expired 0', 'Cancelled 1']);
+  await expect(states(ui)).toHaveText([
+    'Scheduled 1', 'Waiting 2', 'Running 1', 'Retrying 1', 'Suspended 0',
+    'Completed 1', 'Failed 1', 'Expired 0', 'Cancelled 1',
+  ]);
   await expect(ui.link('Running 1')).toHaveAttribute('aria-current', 'page');
   await expect(ui.row('Jobs', 'running-1')).toContainText('exporter-1');
   await expect(ui.main.getByRole('combobox')).toHaveCount(0);

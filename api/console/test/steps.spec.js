@@ -103,7 +103,9 @@ test('a large journal is shown in pages, and a poll reads only its end', async (
   await expect(ui.rows('Children')).toHaveCount(50);
 
   const starts = [];
-  page.on('request', (request) => request.url().includes('/journal') && starts.push(new URL(request.url()).searchParams.get('from')));
+  page.on('request', (request) => {
+    if (request.url().includes('/journal')) starts.push(new URL(request.url()).searchParams.get('from'));
+  });
   await worker.record('step', 'newest');
   await expect(ui.rows('Steps').last()).toContainText('newest');
   expect(Math.min(...starts)).toBe(119);

@@ -98,7 +98,8 @@ func timelineCells(row *timelineRow) []any {
 	if row.isOpen || row.Error != "" {
 		style = command.Yellow
 	}
-	return []any{row.At, row.Kind, row.Name, command.Excerpt(style.Cell(row.Status)), valueOrError(row.value, row.Error)}
+	status := command.Excerpt(style.Cell(row.Status))
+	return []any{row.At, row.Kind, row.Name, status, valueOrError(row.value, row.Error)}
 }
 
 func valueOrError(value []byte, failure string) any {

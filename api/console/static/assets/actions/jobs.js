@@ -37,7 +37,8 @@ const request = (verb, { queue, id, partition }, group) => call('post', `/api/v1
 
 /** @param {Job} job */
 async function recurs({ queue, state, timerKey }) {
-  return state !== 'suspended' && timerKey !== undefined && Boolean((await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey })).cron);
+  if (state === 'suspended') return false;
+  return timerKey !== undefined && Boolean((await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey })).cron);
 }
 
 /**
@@ -147,7 +148,9 @@ export function cancelJobs(selection, groups) {
 function retryEffect({ state, group, deadLetterId }) {
   if (state === 'scheduled') return 'It is pushed now instead of at its time, and every group gets it.';
   if (state === 'retrying') return 'Its retry delay ends, so that the next pop can get it.';
-  if (state === 'suspended') return 'Its sleeps and timeouts end now. It goes on waiting for children, and for an event without a timeout.';
+  if (state === 'suspended') {
+    return 'Its sleeps and timeouts end now. It goes on waiting for children, and for an event without a timeout.';
+  }
   if (deadLetterId) return `Its dead letter is replayed to “${groupName(group)}”, with a new retry budget.`;
   return `It is ${state}${state === 'failed' ? ' without a dead letter' : ''}, so the broker will refuse this.`;
 }

@@ -14,7 +14,8 @@ import { compactJSON } from '../lib/rawjson.js';
 export const canSend = ({ state = '', deadLetterId }) => UNFINISHED.includes(state) || !!deadLetterId;
 
 /** @param {Job} job */
-export const canRetryFrom = ({ state, deadLetterId }) => state === 'suspended' || state === 'retrying' || !!deadLetterId;
+export const canRetryFrom = ({ state, deadLetterId }) =>
+  state === 'suspended' || state === 'retrying' || !!deadLetterId;
 
 /**
  * @param {Job} job

@@ -14,7 +14,9 @@ const KEPT_OF_A_CHILD = 300;
  * @typedef {JournalEntry & {isOpen?: boolean, ended?: number, takenBy?: string, isRepeat?: boolean}} TimelineRow
  */
 
-/** @typedef {Pick<JournalEntry, 'value' | 'error' | 'valueOmitted'> & {queue: string, id: string, state: string}} ChildRow */
+/** @typedef {Pick<JournalEntry, 'value' | 'error' | 'valueOmitted'>} Outcome */
+
+/** @typedef {Outcome & {queue: string, id: string, state: string}} ChildRow */
 
 /** @typedef {{queue: string, txn: string, partition?: string, group?: string}} JobParams */
 

@@ -4,7 +4,9 @@ import { canRetryFrom, canSend, retryFrom, sendEvent } from '../actions/steps.js
 import { openDialog } from '../components/dialog.js';
 import { select } from '../components/form.js';
 import { JOB_STATES, jobBadge } from '../components/job.js';
-import { banner, button, card, code, errorStart, errorText, facts, link, note, when, whenDue } from '../components/page.js';
+import {
+  banner, button, card, code, errorStart, errorText, facts, link, note, when, whenDue,
+} from '../components/page.js';
 import { payloadLine, payloadView } from '../components/payload.js';
 import { sentence } from '../components/states.js';
 import { actionsTitle, PAGE, table } from '../components/table.js';
@@ -139,7 +141,9 @@ function describeWait({ kind, name = '', event = '', until, count: pushed = 0, e
 }
 
 /** @type {Record<string, string>} */
-const KINDS = { step: 'Step', sleep: 'Sleep', wait: 'Wait', received: 'End of wait', children: 'Children', event: 'Event' };
+const KINDS = {
+  step: 'Step', sleep: 'Sleep', wait: 'Wait', received: 'End of wait', children: 'Children', event: 'Event',
+};
 
 /** @param {TimelineRow} row */
 function statusOf(row) {
@@ -154,7 +158,9 @@ function statusOf(row) {
   return isRepeat ? 'ignored, because it repeats an id' : 'unused';
 }
 
-/** @param {Pick<JournalEntry, 'value' | 'error' | 'valueOmitted'>} entry */
+const waitingBadge = () => [h('span', { class: 'badge busy' }, 'Waiting'), ' '];
+
+/** @param {import('../lib/journal.js').Outcome} outcome */
 function valueCell({ value, error, valueOmitted }) {
   if (valueOmitted) return note('omitted, because the results are past their limit');
   if (error !== undefined) return errorStart(error);
@@ -193,7 +199,7 @@ function stepsCard(job, timeline, list) {
       {
         title: 'Status',
         style: 'prose wide',
-        cell: (row) => [row.isOpen && isUnfinished && [h('span', { class: 'badge busy' }, 'Waiting'), ' '], statusOf(row)],
+        cell: (row) => [row.isOpen && isUnfinished && waitingBadge(), statusOf(row)],
       },
       { title: 'Value', style: 'fill wide', cell: valueCell },
       {
