@@ -68,8 +68,9 @@ func (ref JobRef) query() url.Values {
 	return queryOf(map[string]string{"partition": ref.Partition, "group": ref.Group})
 }
 
-// ListChildren returns a page of the unfinished children of a job. Those that have ended are in its [Client.Journal],
-// as entries of the kind [EntryChild]. after is the NextAfter of the previous page, and a limit of 0 means the default.
+// ListChildren returns a page of the unfinished children of a job. A moment after its end, a child leaves this list and
+// becomes an [EntryChild] of the [Client.Journal]. after is the NextAfter of the previous page, and a limit of 0 means
+// the default.
 func (c *Client) ListChildren(ctx context.Context, ref JobRef, after string, limit int) (JobPage, error) {
 	return getBelowJob[JobPage](ctx, c, ref, "children", map[string]string{"after": after, "limit": numberText(limit)})
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -61,9 +62,10 @@ func (p *replay) key(name string) string {
 
 // checkStepName refuses a name that the broker would refuse, but only after the step had taken effect.
 func checkStepName(name string) error {
-	if name == "" || len(name) > maxStepNameBytes || !utf8.ValidString(name) {
-		return fmt.Errorf("the name of a step or an event needs 1 to %d bytes of UTF-8, unlike %q",
-			maxStepNameBytes, shorten(name, 2*maxStepNameBytes))
+	hasControl := strings.ContainsFunc(name, func(r rune) bool { return r < ' ' })
+	if name == "" || len(name) > maxStepNameBytes || !utf8.ValidString(name) || hasControl {
+		return fmt.Errorf("the name %.300q must have 1 to %d bytes of UTF-8, and no control character",
+			name, maxStepNameBytes)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func Complete(ctx context.Context, t Transaction) (Committed, error) {
 		return Committed{}, errors.New("only a handler of Consume can complete its message, with its own context")
 	}
 	if p := hand.replay.Load(); p != nil {
-		if err := p.mayComplete(ctx); err != nil {
+		if err := p.refusalIn(ctx); err != nil {
 			return Committed{}, err
 		}
 	}

@@ -150,6 +150,9 @@ func (b *branch) endsSuspended(err error) bool {
 // [ErrSuspended], and the job wakes as soon as any of them can go on.
 func Concurrently(ctx context.Context, functions ...func(ctx context.Context) error) error {
 	b, err := branchOf(ctx)
+	if err == nil {
+		err = b.refusalIn(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -192,8 +195,8 @@ func (b *branch) join(branches []*branch, errs []error) error {
 	return err
 }
 
-// mayComplete says why a handler with the context ctx must not complete its job, if there is a reason.
-func (p *replay) mayComplete(ctx context.Context) error {
+// refusalIn is the refusal of the branch of ctx, for a caller that does not hold the lock.
+func (p *replay) refusalIn(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.branchIn(ctx).refusal()

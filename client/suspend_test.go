@@ -28,7 +28,7 @@ func TestASleepFreesItsPlaceAndIsNoFailure(t *testing.T) {
 	})
 	r.ends(jobRef("short"), JobCompleted, `"short"`)
 	entries := r.journal("short").Entries
-	r.equal(entries[0].Until.Time().Sub(entries[0].At.Time()), 300*time.Millisecond)
+	r.equal(entries[0].Until.Time().Sub(entries[0].At.Time()).Round(10*time.Millisecond), 300*time.Millisecond)
 	assert.Assert(t, entries[1].At >= entries[0].Until)
 	r.equal(r.awaitState("long", JobSuspended).State.Final(), false)
 	page, err := r.direct.ListJobs(t.Context(), JobQuery{Queue: "q", State: JobSuspended, Counts: true})

@@ -484,6 +484,7 @@ func TestAMistakeOrALimitEndsInADeadLetterThatSaysSo(t *testing.T) {
 			return errors.Join(step(ctx, "a", 1), Sleep(ctx, "a", 0))
 		}},
 		{`1 to 256 bytes`, func(ctx context.Context) error { return step(ctx, "", 1) }},
+		{`no control character`, func(ctx context.Context) error { return step(ctx, "a\n", 1) }},
 		{`1 to 256 bytes`, func(ctx context.Context) error { return step(ctx, strings.Repeat("n", 257), 1) }},
 		{`step "a": it is not JSON`, func(ctx context.Context) error { return step(ctx, "a", func() {}) }},
 		{`step "a": it is too large`, func(ctx context.Context) error { return step(ctx, "a", large+"x") }},
@@ -537,6 +538,21 @@ func TestAStepOfAnotherKindFailsTheJobForGood(t *testing.T) {
 	r.equal(r.failsWith("j", `"a" is of the kind "sleep", but the journal has it as "step"`).Attempts, int64(2))
 }
 
+func TestARunGoesOnAfterItsQueueHasGotASecondGroup(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(nil, "j")
+	r.runWorkflow(r.direct, ConsumeOptions{Group: "g"}, takeEvents)
+	r.awaitState("j", JobSuspended)
+	_, err := r.direct.Pop(t.Context(), Pop{Queue: "q", Group: "audit"})
+	r.ok(err)
+	ref := JobRef{Queue: "q", ID: "j", Group: "g"}
+	for _, value := range []int{1, 0} {
+		_, err = r.direct.SendEvent(t.Context(), ref, JobEvent{Name: "e", Value: value})
+		r.ok(err)
+	}
+	r.ends(ref, JobCompleted, "[1]")
+}
+
 func TestStepsNeedAHandlerOfAJobQueue(t *testing.T) {
 	r := newRig(t)
 	r.is(Sleep(t.Context(), "a", 0), errNotInHandler)
@@ -544,7 +560,7 @@ func TestStepsNeedAHandlerOfAJobQueue(t *testing.T) {
 	w := r.consume(r.direct, ConsumeOptions{})
 	call := w.next("a1")
 	call.result <- Sleep(call.ctx, "a", time.Hour)
-	assert.Assert(t, cmp.Regexp("parallel|job queue", r.ends(orderedRef("a1"), JobFailed, "").Error))
+	assert.Assert(t, cmp.Regexp("ordered partition", r.ends(orderedRef("a1"), JobFailed, "").Error))
 	r.is(Sleep(call.ctx, "b", 0), ErrDeadLetter)
 }
 

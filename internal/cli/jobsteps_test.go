@@ -14,6 +14,7 @@ import (
 	"queend/client"
 	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
+	"queend/test/harness"
 )
 
 // deliver runs a handler for the next job of a queue, and waits until the broker has its outcome.
@@ -43,7 +44,7 @@ func takeStep(ctx context.Context, name string, value any) error {
 	return err
 }
 
-var instants = regexp.MustCompile(`\d{4}-\S+Z`)
+var instants = regexp.MustCompile(`\d{4}-[-\dT:.]+Z`)
 
 // plainLines returns the output of a command with T for each time, and with single spaces.
 func (s *testBroker) plainLines(line string) string {
@@ -61,29 +62,29 @@ func TestAWorkflowIsShownOnATimelineAndTakesEvents(t *testing.T) {
 	s.refused(exit.Empty, "job steps q j", "no steps or events")
 	s.contains(s.do(`job send q j paid {"n":9007199254740993} -id e1`), `stored "paid" as event 1`)
 	s.contains(s.do("job send q j paid -id e1 -json"), `{"number":2}`)
-	s.do("job send q j \x1b[2J -text \u009b")
+	s.do("job send q j \u009b2J -text \u009b")
 	s.deliver("q", func(ctx context.Context) error {
-		err1 := errors.Join(takeStep(ctx, "a\x1b]0;x\a", "\u202e"), takeStep(ctx, "b", errors.New("no\nway\x1b[H")))
+		err1 := errors.Join(takeStep(ctx, "a\u009d0;x", "\u202e"), takeStep(ctx, "b", errors.New("no\nway\x1b[H")))
 		_, _, err2 := client.Event[any](ctx, "paid", client.EventOptions{})
 		_, _, err3 := client.Event[any](ctx, "late", client.EventOptions{Timeout: -1})
-		_, _, err4 := client.Event[any](ctx, "ok\r", client.EventOptions{Step: "approval", Timeout: time.Hour})
+		_, _, err4 := client.Event[any](ctx, "ok\u2028", client.EventOptions{Step: "approval", Timeout: time.Hour})
 		return errors.Join(err1, err2, err3, err4)
 	})
 	timeline := `TIME KIND NAME STATUS VALUE
 T event paid taken by "paid" {"n":9007199254740993}
 T event paid ignored, repeats an id null
-T event \u001b[2J unused "\u009b"
-T step a\u001b]0;x\u0007 finished "\u202e"
+T event \u009b2J unused "\u009b"
+T step a\u009d0;x finished "\u202e"
 T step b caught an error no\nway\u001b[H
 T wait paid for event "paid" -
 T received paid event 1 {"n":9007199254740993}
 T wait late for event "late" until T -
 T received late timed out -
-T wait approval for event "ok\r" until T -
+T wait approval for event "ok\u2028" until T -
 `
 	assert.Equal(t, s.plainLines("job steps q j"), timeline)
 	s.contains(s.plainLines("job show q j"),
-		"state suspended\nwaits for event \"ok\\r\" until T\nunused events 1\n", "\n\n"+timeline)
+		"state suspended\n"+`waits for event "ok\u2028" until T`+"\nunused events 1\n", "\n\n"+timeline)
 	s.contains(s.plainLines("job show q j -json"), `"state":"suspended"`, `"waitsFor":[{"index":9,`, `"unusedEvents":1`)
 	s.contains(s.plainLines("job steps q j -json"), `"value":"\u202e","status":"finished"`)
 	s.contains(s.plainLines("job list q"), "suspended 1\n")
@@ -147,6 +148,9 @@ func TestChildrenAreCountedAndListedByState(t *testing.T) {
 	})
 	s.deliver("kids", func(ctx context.Context) error { return client.SetResult(ctx, "label\u009b") })
 	s.stdoutWithInput(exit.OK, s.do("pop kids -json"), "ack", "-status", "dlq", "-error", "torn\x1b[2J")
+	harness.Await(t, 30*time.Second, 10*time.Millisecond, "the reports of both children", func() bool {
+		return strings.Contains(s.do("job steps q j"), "2 of 1200 ended")
+	})
 
 	s.contains(s.plainLines("job show q j"),
 		`waits for children "pack", 2 of 1200 ended`, "children 1198 waiting, 1 completed, 1 failed\n")

@@ -64,6 +64,7 @@ test('a job is woken, retried from a step and cancelled', async ({ ui, broker })
   for (const name of ['a', 'b', 'c']) await worker.record('step', name, { value: '1' });
   await worker.record('sleep', 'rest', { delayMs: 3_600_000 });
   await worker.suspend({ until: (await entries(broker)).at(-1).until });
+  await broker.post('jobs/checkout/order-7/events', { name: 'note' });
   await ui.hurry();
   await ui.open(ORDER);
   await expect(ui.value('Waits for')).toHaveText('the end of the sleep rest, in 60 min');
@@ -74,15 +75,15 @@ test('a job is woken, retried from a step and cancelled', async ({ ui, broker })
   await expect(ui.button('Retry from here')).toHaveCount(0);
 
   worker = await deliver(broker, 'checkout');
-  await worker.suspend({ events: 0 });
+  await worker.suspend({ events: 1 });
   await ui.button('Retry from here', ui.rows('Steps').nth(1)).click();
   await expect(ui.dialog).toContainText('forgets this step and 2 later steps');
   await ui.confirm('Retry from this step');
-  await expect(ui.column('Steps', 4)).toHaveText(['a']);
-  expect((await entries(broker)).map(({ name }) => name)).toEqual(['a']);
+  await expect(ui.column('Steps', 4)).toHaveText(['a', 'note']);
+  expect((await entries(broker)).map(({ name }) => name)).toEqual(['a', 'note']);
 
   await expect(badge(ui)).toHaveText('Waiting');
-  await (await deliver(broker, 'checkout')).suspend({ events: 0 });
+  await (await deliver(broker, 'checkout')).suspend({ events: 1 });
   await expect(badge(ui)).toHaveText('Suspended');
   await ui.button('Cancel the job').click();
   await ui.confirm('Cancel the job');

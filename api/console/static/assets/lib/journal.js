@@ -2,6 +2,7 @@
 
 import { get } from './api.js';
 import { clip } from './format.js';
+import { paramsOf } from './jobs.js';
 
 /** How many unfinished children are read. The others are only counted. */
 const UNFINISHED_READ = 1000;
@@ -50,24 +51,27 @@ function shortened(entry) {
 
 /** Returns a function that reads a whole journal. A journal may be large, so each call asks only for what is new. */
 export function journalReader() {
-  /** @type {Journal | undefined} */
+  /** @type {{journal: Journal, stage: string} | undefined} */
   let known;
   /**
-   * @param {JobParams} job
+   * @param {Job} job
    * @param {AbortSignal} signal
    */
   return async (job, signal) => {
-    const before = known;
-    const last = before?.entries.at(-1);
-    // The last entry is read again, because it shows whether this is still the same journal.
-    let journal = await readFrom(job, last?.index ?? 0, signal);
-    if (before && last) {
-      const goesOn = journal.generation === before.generation
-        && JSON.stringify(journal.entries[0]) === JSON.stringify(last);
-      journal = goesOn ? { ...journal, entries: before.entries.concat(journal.entries.slice(1)) }
-        : await readFrom(job, 0, signal);
+    const before = known?.journal;
+    const stage = `${job.state} ${job.nextAttemptAt}`;
+    // A retry of a suspended job changes the deadlines that it has ended.
+    const deadline = before && stage !== known?.stage && timelineOf(before).find((row) => row.isOpen && row.until);
+    // A known entry is read again, because it shows whether this is still the same journal.
+    const start = deadline || before?.entries.at(-1);
+    let journal = await readFrom(paramsOf(job), start?.index ?? 0, signal);
+    if (before && start) {
+      const goesOn = journal.generation === before.generation && journal.entries[0]?.at === start.at;
+      journal = goesOn ? { ...journal, entries: before.entries.slice(0, start.index).concat(journal.entries) }
+        : await readFrom(paramsOf(job), 0, signal);
     }
-    return (known = journal);
+    known = { journal, stage };
+    return journal;
   };
 }
 

@@ -36,7 +36,7 @@ export function stepsOf(page, currentJob) {
     const job = await currentJob(signal);
     if (!job.state) return null;
     try {
-      const journal = await read(paramsOf(job), signal);
+      const journal = await read(job, signal);
       const children = await childrenOf(paramsOf(job), journal, signal);
       return { job, parent: journal.parent, timeline: timelineOf(journal), children };
     } catch (error) {
@@ -219,14 +219,15 @@ function stepsCard(job, timeline, list) {
  * @param {ReturnType<typeof listing>} list
  */
 function childrenCard({ rows, unread }, list) {
-  const byState = Map.groupBy(rows, ({ state }) => state);
-  const states = Object.keys(JOB_STATES).filter((state) => byState.has(state) || state === list.filter);
-  const { shown, pager } = list.page(list.filter ? byState.get(list.filter) ?? [] : rows);
+  /** @param {string} state */
+  const inState = (state) => rows.filter((row) => row.state === state);
+  const states = Object.keys(JOB_STATES).filter((state) => inState(state).length > 0 || state === list.filter);
+  const { shown, pager } = list.page(list.filter ? inState(list.filter) : rows);
   const choices = states.map((state) => /** @type {[string, string]} */ ([state, JOB_STATES[state][0]]));
   return card('Children', list.chooser('Children to show', [['', 'All states'], ...choices]),
     h('div', { class: 'bulk-bar row child-counts', role: 'group', 'aria-label': 'Children by state' },
       states.map((state) => h('span', { class: `badge ${JOB_STATES[state][1]}` },
-        `${JOB_STATES[state][0]} ${count(byState.get(state)?.length ?? 0)}`)),
+        `${JOB_STATES[state][0]} ${count(inState(state).length)}`)),
       unread > 0 && note(`and ${plural(unread, 'more unfinished job')}`)),
     table('Children', shown, [
       { title: 'Id', style: 'name', cell: ({ queue, id }) => link(jobHref({ queue, id }), code(clip(id, 100))) },
