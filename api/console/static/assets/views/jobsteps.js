@@ -193,8 +193,8 @@ function stepsCard(job, timeline, list) {
   return card('Steps', list.chooser('Entries to show', [['', 'All steps and events'], ['unused', 'Unused events']]),
     table('Steps', shown, [
       { title: 'Recorded', style: 'wide', cell: ({ at }) => when(at) },
-      { title: 'After', style: 'number', help: 'The time since the first entry', cell: elapsed },
-      { title: 'Kind', style: 'wide', cell: ({ kind }) => KINDS[kind] ?? kind },
+      { title: 'After', style: 'number wide', help: 'The time since the first entry', cell: elapsed },
+      { title: 'Kind', cell: ({ kind }) => KINDS[kind] ?? kind },
       { title: 'Name', style: 'name', cell: ({ name = '' }) => code(name) },
       {
         title: 'Status',
