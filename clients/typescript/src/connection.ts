@@ -88,6 +88,10 @@ export class Connection {
     return text;
   }
 
+  decode(text: string): unknown {
+    return this.#json.parse(text);
+  }
+
   warn(text: string): void {
     if (this.#warned.has(text)) return;
     if (this.#warned.size < MAX_WARNINGS) this.#warned.add(text);

@@ -1,6 +1,6 @@
 import { check, milliseconds } from './check.js';
 import { describe, messageOf, orElse } from './report.js';
-import type { Ack, JobStatus } from './wire.js';
+import type { Ack, JobState, JobStatus } from './wire.js';
 
 /** The base of the errors that this package throws. */
 export class QueendError extends Error {
@@ -138,6 +138,45 @@ export class DeadLetter extends Error {
     super(message, options);
     Object.defineProperty(this, OUTCOME, { value: { status: 'dlq' } });
   }
+}
+
+/** The recorded error of a step with `catch`. Every delivery would get it, so it is a DeadLetter. */
+export class StepFailed extends DeadLetter {
+  override readonly name = 'StepFailed';
+
+  /** `error` has the type and the message of what the step has thrown. */
+  constructor(readonly step: string, readonly error: string) {
+    super(`the step ${JSON.stringify(step)} has failed: ${error}`);
+  }
+}
+
+/** How a child has ended. */
+export interface ChildOutcome {
+  queue: string;
+  id: string;
+  state: JobState;
+  result?: unknown;
+  error?: string;
+  /** The journal had no room for its result or error. */
+  omitted: boolean;
+}
+
+/** Not all children of a call have given a result. Every delivery would get this, so it is a DeadLetter. */
+export class ChildFailed extends DeadLetter {
+  override readonly name = 'ChildFailed';
+
+  /** `outcomes` has all children of the call, in order. */
+  constructor(readonly step: string, readonly outcomes: ChildOutcome[]) {
+    const failed = outcomes.filter(({ state, omitted }) => state !== 'completed' || omitted);
+    const count = `${failed.length} of ${outcomes.length} children of ${JSON.stringify(step)} have no result`;
+    super(failed[0] ? `${count}: ${problemOf(failed[0])}` : count);
+  }
+}
+
+function problemOf({ id, state, error }: ChildOutcome): string {
+  const job = `job ${JSON.stringify(id)}`;
+  if (state === 'completed') return `the result of ${job} was omitted, because the journal has no room for it`;
+  return `${job} is ${state}${error ? `: ${error.split('\n', 1)[0]}` : ''}`;
 }
 
 /** Returns the outcome of a handler that has thrown a value. */

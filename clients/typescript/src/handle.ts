@@ -1,10 +1,12 @@
-import { BOOLEAN, checkCount, checkOptions, SIGNAL } from './check.js';
+import { randomUUID } from 'node:crypto';
+import { BOOLEAN, check, checkCount, checkOptions, NAME, SIGNAL } from './check.js';
 import { type Connection, query } from './connection.js';
 import { NotCompleted, Refused } from './errors.js';
+import { readJournal } from './journal.js';
 import { exact } from './json.js';
 import { DeadLetters } from './letters.js';
 import { type JobName, jobPath, type Results } from './results.js';
-import type { JobStatus, PushResult } from './wire.js';
+import type { JobStatus, JournalEntry, JournalPage, PushResult } from './wire.js';
 
 /** @internal Where a job is, whose view of it counts, and the parts of the client that reach it. */
 export interface Place {
@@ -24,6 +26,16 @@ export interface CallOptions {
 export interface StatusOptions extends CallOptions {
   /** Adds the last attempts, with their errors and logs. */
   history?: boolean;
+}
+
+export interface RetryOptions extends CallOptions {
+  /** Forgets the step with this name and all later ones, so that they run again. */
+  from?: string;
+}
+
+export interface SendOptions extends CallOptions {
+  /** The job takes only the first event with an id. The default is random. */
+  id?: string;
 }
 
 /** Follows one job. For an id that the broker does not know, its calls throw Refused with the status 404. */
@@ -63,9 +75,43 @@ export class JobHandle<Result = unknown> {
     return this.#change('cancel', signalOf(options, arguments.length));
   }
 
-  /** Gives a failed job new retries, or makes a scheduled or retrying one due now. Any other is Refused with 409. */
-  async retry(options: CallOptions = {}): Promise<JobStatus<Result>> {
-    return this.#change('retry', signalOf(options, arguments.length));
+  /**
+   * Gives a failed job new retries, makes a scheduled or retrying one due now, or ends the sleeps and timeouts of a
+   * suspended one. Any other is Refused with 409.
+   */
+  async retry(options: RetryOptions = {}): Promise<JobStatus<Result>> {
+    checkCount(arguments.length, 1);
+    checkOptions(options, { signal: SIGNAL, from: NAME });
+    return this.#change('retry', options.signal, options.from);
+  }
+
+  /** Stores an event for `job.event`, also before the job waits for it. A job that has ended is Refused with 409. */
+  async send(name: string, value?: unknown, options: SendOptions = {}): Promise<void> {
+    checkCount(arguments.length, 3);
+    check('the name of an event', name, NAME);
+    checkOptions(options, { signal: SIGNAL, id: NAME });
+    const { id = randomUUID(), signal } = options;
+    const { connection } = this.#place;
+    const { group, partition } = this.#name;
+    const body = connection.encode({ group, partition, name, value, id });
+    let isRepeated = false;
+    const onRetry = () => (isRepeated = true);
+    try {
+      await connection.send({ path: `${jobPath(this.#name)}/events`, body, has: 'number', signal, onRetry });
+    } catch (error) {
+      // The first attempt may be what has let the job end.
+      const mayBeStored = isRepeated && error instanceof Refused && error.status === 409;
+      const entries = mayBeStored ? await this.journal({ signal }) : [];
+      if (!entries.some((entry) => entry.kind === 'event' && entry.id === id)) throw error;
+    }
+  }
+
+  /** Returns all entries of the job's journal, the oldest first. */
+  async journal(options: CallOptions = {}): Promise<JournalEntry[]> {
+    const signal = signalOf(options, arguments.length);
+    const { group, partition } = this.#name;
+    const get = (path: string) => this.#place.connection.send<JournalPage>({ path, has: 'entries', signal });
+    return (await readJournal(jobPath(this.#name), { group, partition }, get)).entries;
   }
 
   /** Deletes the dead letter of a failed job. A job without one is Refused with 409. */
@@ -81,9 +127,9 @@ export class JobHandle<Result = unknown> {
     return { queue, group, id: this.id, partition: this.partition };
   }
 
-  #change(action: 'cancel' | 'retry', signal?: AbortSignal): Promise<JobStatus<Result>> {
+  #change(action: 'cancel' | 'retry', signal?: AbortSignal, from?: string): Promise<JobStatus<Result>> {
     const { group, partition } = this.#name;
-    const body = JSON.stringify({ group, partition });
+    const body = JSON.stringify({ group, partition, from });
     const path = `${jobPath(this.#name)}/${action}`;
     return this.#place.connection.send({ path, body, has: 'state', signal, once: action === 'retry' });
   }

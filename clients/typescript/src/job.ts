@@ -8,11 +8,13 @@ import { JobHandle, type Place } from './handle.js';
 import { NAME_HEADER } from './headers.js';
 import type { Lease } from './lease.js';
 import { Log } from './log.js';
+import type { JobMessage } from './producer.js';
 import { ignoreUnhandledStops } from './rejections.js';
 import { jobPath } from './results.js';
 import type { Ending } from './run.js';
 import { Draft, type Transaction } from './transaction.js';
 import type { Ack, Delivered, LogStored } from './wire.js';
+import { type Departure, type EventOptions, type JobEvent, type StepOptions, Workflow } from './workflow.js';
 
 const LOG_MS = 5000; // for one request of the log, for which the ack waits
 
@@ -47,6 +49,33 @@ export interface Job<Data = unknown, Result = unknown> {
    * stays completed, whatever the handler does. A handler that catches a refusal may return or take another step.
    */
   readonly complete: (step?: Step<Result>) => Promise<void>;
+
+  /**
+   * Runs work and records its value, which it returns as JSON brings it back. Later deliveries get that value without
+   * running work. `key` is the same at every attempt, so that another system can drop a repetition.
+   */
+  readonly step: <T>(name: string, work: (step: { key: string }) => T, options?: StepOptions) => Promise<Awaited<T>>;
+
+  /** Waits without a worker. The promise then stays pending, and the handler starts again when the time has passed. */
+  readonly sleep: (name: string, ms: number) => Promise<void>;
+
+  /** Waits in the same way for an event of `JobHandle.send`, which may have come earlier. A timeout is undefined. */
+  readonly event: {
+    <Value = unknown>(name: string, options?: EventOptions & { timeoutMs?: undefined }): Promise<JobEvent<Value>>;
+    <Value = unknown>(name: string, options: EventOptions): Promise<JobEvent<Value> | undefined>;
+  };
+
+  /** Pushes jobs once, and waits in the same way until all have ended. Returns their results, or throws ChildFailed. */
+  readonly children: <Messages extends readonly JobMessage[] | []>(
+    name: string,
+    messages: Messages,
+  ) => Promise<{ -readonly [I in keyof Messages]: Messages[I] extends JobMessage<infer R> ? R : never }>;
+
+  /** Whether the journal has a step, a sleep, a wait or children with this name. */
+  readonly has: (name: string) => boolean;
+
+  /** Starts the job again with a new payload and an empty journal. It keeps the events that no wait has taken. */
+  readonly restart: (data: Data) => Promise<never>;
 }
 
 /** What takes effect together with the ack of a job, or not at all. */
@@ -62,6 +91,10 @@ export interface Owner {
   onOverdue: (job: Delivery) => void;
   /** Its lease has ended, and so no longer times its handler. */
   onLost: (job: Delivery) => void;
+  /** Its handler will not end, and the job is to be suspended or restarted. */
+  onDeparture: (job: Delivery, departure: Departure) => void;
+  isStopping: () => boolean;
+  replaysSteps: boolean;
 }
 
 /** @internal A Job with what its worker and its lease need to know. */
@@ -70,8 +103,11 @@ export class Delivery implements Job {
   isEnding = false;
   /** By a step. */
   isCompleted = false;
-  /** The last step, with its error once it has failed. */
-  step?: { call: Call<void>; failure?: { error: unknown } };
+  /** The broker has refused a request of its workflow because the lease has ended, so it gets no ack. */
+  isFenced = false;
+  workflow?: Workflow;
+  /** The last atomic step, with its error once it has failed. */
+  completion?: { call: Call<void>; failure?: { error: unknown } };
   /** Resolves when the calls of its handler have ended. They go one at a time, so that they keep their order. */
   calls?: Promise<unknown>;
   lease!: Lease;
@@ -119,7 +155,35 @@ export class Delivery implements Job {
     return { transactionId, partitionId, leaseId, ...outcome };
   }
 
-  // These three are properties, so that a handler can destructure its job.
+  openWorkflow(): Workflow {
+    return (this.workflow ??= new Workflow(this, this.#owner));
+  }
+
+  // The calls are properties, so that a handler can destructure its job. A getter costs nothing until it is used.
+  get step(): Job['step'] {
+    return (...all) => this.#call(this.openWorkflow().step(...all) as Promise<never>);
+  }
+
+  get sleep(): Job['sleep'] {
+    return (...all) => this.#call(this.openWorkflow().sleep(...all) as Promise<void>);
+  }
+
+  get event(): Job['event'] {
+    return (...all: [string, EventOptions?]) => this.#call(this.openWorkflow().event(...all) as Promise<never>);
+  }
+
+  get children(): Job['children'] {
+    return (...all) => this.#call(this.openWorkflow().children(...all) as Promise<never>);
+  }
+
+  get has(): Job['has'] {
+    return (name) => this.openWorkflow().has(name);
+  }
+
+  get restart(): Job['restart'] {
+    return (...all) => this.#call(this.openWorkflow().restart(...all));
+  }
+
   get log(): Job['log'] {
     return (...values) => {
       const log = (this.#log ??= new Log());
@@ -131,13 +195,13 @@ export class Delivery implements Job {
   readonly complete = (step: Step = {}, ...surplus: unknown[]): Promise<void> => {
     if (this.isEnding) return this.#call(Promise.reject(new TypeError('the job has ended, or is being completed')));
     const taking = this.#complete(step, surplus.length);
-    const taken: Delivery['step'] = { call: this.#call(taking) };
-    this.step = taken;
+    const taken: Delivery['completion'] = { call: this.#call(taking) };
+    this.completion = taken;
     this.calls = Promise.all([this.calls, taking.catch((error: unknown) => (taken.failure = { error }))]);
     return taken.call;
   };
 
-  #call(source: Promise<void>): Call<void> {
+  #call<T>(source: Promise<T>): Call<T> {
     return new Call(source, (error) => {
       if (error !== this.stopped) this.#owner.report(error, this);
     });
@@ -254,9 +318,9 @@ export class Delivery implements Job {
 
   /** Waits for the open calls of a handler. Completing the job would lose a step that it has not seen fail. */
   async settle(ending: Ending): Promise<Ending> {
-    const seen = this.step?.call.isCaught ? this.step.failure : undefined;
+    const seen = this.completion?.call.isCaught ? this.completion.failure : undefined;
     for (let awaited; awaited !== this.calls;) await (awaited = this.calls);
-    const failure = this.step?.failure;
+    const failure = this.completion?.failure;
     if (!failure || 'error' in ending) return ending;
     const isRefusal = !(failure.error instanceof OutcomeUnknown || failure.error instanceof Unavailable);
     if (failure !== seen || !isRefusal) return failure;

@@ -50,7 +50,7 @@ export class Lease {
     this.end = performance.now() + maxRunMs;
     this.limit = this.end - Math.min(maxRunMs / 4, 1000);
     this.#renewal = setTimeout(() => void this.#renew(), Math.min((seconds * 1000) / 3, MAX_INTERVAL_MS));
-    if (maxRunMs <= MAX_TIMER_MS) this.#timeout = setTimeout(() => this.#lose([...this.#held]), maxRunMs).unref();
+    if (maxRunMs <= MAX_TIMER_MS) this.#timeout = setTimeout(() => this.lose([...this.#held]), maxRunMs).unref();
   }
 
   /**
@@ -73,6 +73,11 @@ export class Lease {
   /** The earliest time at which it may end. */
   get expiry(): number {
     return this.#confirmed + this.terms.seconds * 1000;
+  }
+
+  /** Aborts when the worker has given up its jobs. */
+  get signal(): AbortSignal {
+    return this.terms.signal;
   }
 
   /** Most of it is certainly left. That is not so after a long poll, or after a handler that has blocked. */
@@ -115,7 +120,7 @@ export class Lease {
       this.#follow(jobs, await owner.place.connection.send(request));
       this.#confirmed = sent;
     } catch (cause) {
-      if (signal.aborted || performance.now() >= this.expiry) this.#lose(jobs, cause);
+      if (signal.aborted || performance.now() >= this.expiry) this.lose(jobs, cause);
     }
     if (this.#held.size > 0) this.#renewal.refresh();
   }
@@ -125,10 +130,11 @@ export class Lease {
       const isCancelled = cancelled.some(({ partitionId }) => partitionId === job.message.partitionId);
       if (isCancelled) job.stop(new Stopped('cancelled'));
     }
-    this.#lose(jobs.filter(({ message }) => lostPartitionIds.includes(message.partitionId)));
+    this.lose(jobs.filter(({ message }) => lostPartitionIds.includes(message.partitionId)));
   }
 
-  #lose(jobs: Delivery[], cause?: unknown): void {
+  /** Records that it no longer holds some jobs, and tells their handlers. */
+  lose(jobs: Delivery[], cause?: unknown): void {
     for (const job of jobs.filter((one) => this.#held.has(one))) {
       this.drop(job);
       job.isLost = true;

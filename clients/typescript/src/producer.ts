@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import {
-  ANY, between, BOOLEAN, check, checkCount, checkOptions, HEADERS, milliseconds, NAME, POSITIVE, type Rule, type Rules,
-  TEXT,
+  ANY, between, BOOLEAN, check, checkCount, checkOptions, HEADERS, milliseconds, NAME, oneOf, POSITIVE, type Rule,
+  type Rules, TEXT,
 } from './check.js';
 import { PartlyPushed } from './errors.js';
 import { JobHandle, type Place } from './handle.js';
@@ -27,6 +27,13 @@ export interface PushOptions {
 export type TimerOptions =
   Omit<PushOptions, 'delayMs' | 'replace'> & ({ delayMs: number } | { cron: string; timeZone?: string });
 
+declare const RESULT: unique symbol;
+
+/** A message that has the type of its job's result, for `job.children`. */
+export interface JobMessage<Result = unknown> extends Message {
+  readonly [RESULT]?: Result;
+}
+
 /** @internal The options that the broker takes under the same names. */
 export const TERMS = {
   partition: TEXT,
@@ -36,11 +43,28 @@ export const TERMS = {
   headers: HEADERS,
 };
 
+/** @internal The members that a message and a timer have in common. */
+export const TARGET = { ...TERMS, queue: NAME, payload: ANY, preset: oneOf('jobs') };
+
+/** @internal */
+export const MESSAGE: Rules<Message> = { ...TARGET, transactionId: NAME, replace: BOOLEAN };
+
 const PUSH: Rules<PushOptions> = { id: NAME, replace: BOOLEAN, ...TERMS };
 const ONE_OF_MANY = { data: ANY, ...PUSH };
 const TIMER: Rules<TimerOptions> = { id: NAME, ...TERMS, cron: NAME, timeZone: NAME };
-const PAYLOAD: Rule = ['JSON', (data) => typeof data !== 'function' && typeof data !== 'symbol'];
+/** @internal */
+export const PAYLOAD: Rule = ['JSON', (data) => typeof data !== 'function' && typeof data !== 'symbol'];
 const ITERABLE: Rule = ['iterable', (jobs) => Symbol.iterator in Object(jobs)];
+
+/** The messages whose ids the application has chosen. */
+const identified = new WeakSet<Message>();
+
+/** @internal Returns a message as the item for a child, whose id the broker chooses. */
+export function childOf(message: Message): Partial<Message> {
+  if (identified.has(message)) throw new TypeError('a child takes no id, because the broker gives it one');
+  checkOptions(message, MESSAGE);
+  return { ...message, transactionId: undefined };
+}
 
 /** Makes the jobs of a queue, with payloads of the type Data and results of the type Result. */
 export class Producer<Data, Result> {
@@ -56,7 +80,7 @@ export class Producer<Data, Result> {
   /** Resolves when the job is durable. Concurrent pushes share requests, and keep the order of their calls. */
   async push(data: Data, options: PushOptions = {}): Promise<JobHandle<Result>> {
     checkCount(arguments.length, 2);
-    const message = this.message(data, options);
+    const message = this.#message(data, options);
     return this.#store(message, this.#place.connection.encode(message), options.id);
   }
 
@@ -70,7 +94,7 @@ export class Producer<Data, Result> {
       if (!('data' in job)) throw new TypeError('each job of pushMany needs its payload in the member data');
       const { data, ...options } = job;
       givenIds.push(options.id);
-      return this.message(data, options);
+      return this.#message(data, options);
     });
     const texts = messages.map((message) => this.#place.connection.encode(message));
     const pushes = messages.map((message, i) => this.#store(message, texts[i]!, givenIds[i]));
@@ -102,9 +126,15 @@ export class Producer<Data, Result> {
     await this.#changeTimer(this.timerCancellation(key));
   }
 
-  /** Returns a push for a step or a transaction. */
-  message(data: Data, options: PushOptions = {}): Message {
+  /** Returns a push for an atomic step, a transaction or `job.children`. */
+  message(data: Data, options: PushOptions = {}): JobMessage<Result> {
     checkCount(arguments.length, 2);
+    const message = this.#message(data, options);
+    if (options.id !== undefined) identified.add(message);
+    return message;
+  }
+
+  #message(data: Data, options: PushOptions): Message {
     checkOptions(options, PUSH);
     check('the payload', data, PAYLOAD);
     if (options.replace && options.id === undefined) throw new TypeError('replace needs the id of the job');

@@ -30,7 +30,7 @@ export function messageOf(thrown: unknown): string {
   return cut(orElse('(the message cannot be read)', read), MAX_MESSAGE_BYTES);
 }
 
-function headingOf(thrown: unknown): string {
+export function headingOf(thrown: unknown): string {
   // A subclass inherits the name Error unless it sets its own.
   const typeOf = ({ name, constructor }: Error) => `${name === 'Error' ? constructor.name || name : name}: `;
   return orElse('', () => (isError(thrown) ? typeOf(thrown) : '')) + messageOf(thrown);

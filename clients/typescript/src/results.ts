@@ -8,7 +8,7 @@ import { type Connection, POLL_MS, query } from './connection.js';
 import { backOff, pause, until } from './time.js';
 import type { JobState, JobStatus } from './wire.js';
 
-const UNFINISHED: JobState[] = ['scheduled', 'waiting', 'running', 'retrying'];
+const UNFINISHED: JobState[] = ['scheduled', 'waiting', 'running', 'retrying', 'suspended'];
 
 const WAIT = { wait: true, timeout: POLL_MS };
 

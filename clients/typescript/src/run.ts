@@ -10,16 +10,22 @@ import { orElse } from './report.js';
 
 export type Ending = { result: unknown } | { error: unknown };
 
-/** Calls the handler of a job at once, and finishes what it returns. It never rejects. */
+/**
+ * Calls the handler of a job, at once unless that has a journal, and finishes what it returns. It never rejects, and
+ * stays pending if the job is suspended.
+ */
 export function run(job: Delivery, { handle }: Route): Promise<Ending> {
   return inTraceContext(job.message.headers, async () => {
+    let ending: Ending;
     try {
       exact(job.data);
+      if (job.message.journal) await job.openWorkflow().load();
       const returned = await handle(job);
-      return { result: returned === undefined ? undefined : await finish(returned) };
+      ending = { result: returned === undefined ? undefined : await finish(returned) };
     } catch (error) {
-      return { error };
+      ending = { error };
     }
+    return job.workflow ? job.workflow.end(ending) : ending;
   });
 }
 
@@ -31,6 +37,6 @@ export function outcomeOfFailure(job: Delivery, thrown: unknown, { retries }: Ro
   if (outcome.delayMs === undefined && !isTold) owner.report(thrown, job);
   if (outcome.status !== 'failed') return outcome;
   const isInterrupted = stopped !== undefined && stopped.reason !== 'timeout';
-  const isInDoubt = job.step?.failure?.error instanceof OutcomeUnknown;
+  const isInDoubt = job.completion?.failure?.error instanceof OutcomeUnknown;
   return isInterrupted || isInDoubt ? { ...outcome, status: 'retry' } : { ...outcome, retryLimit: retries };
 }

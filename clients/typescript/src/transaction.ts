@@ -1,9 +1,9 @@
-import { ANY, BOOLEAN, checkOptions, LIST, NAME, oneOf, type Rules, TEXT } from './check.js';
+import { BOOLEAN, checkOptions, LIST, NAME, oneOf, type Rules, TEXT } from './check.js';
 import type { Connection, Request } from './connection.js';
 import { RolledBack } from './errors.js';
 import { checkKeyOperation } from './keys.js';
 import { Lock } from './lock.js';
-import { TERMS } from './producer.js';
+import { MESSAGE, TARGET } from './producer.js';
 import type { Committed, KeyOperation, Message, TimerOperation } from './wire.js';
 
 /** What takes effect together, or not at all. */
@@ -14,8 +14,6 @@ export interface Transaction {
 }
 
 const PARTS: Rules<Transaction> = { push: LIST, kv: LIST, timers: LIST };
-const TARGET = { ...TERMS, queue: NAME, payload: ANY, preset: oneOf('jobs') };
-const MESSAGE: Rules<Message> = { ...TARGET, transactionId: NAME, replace: BOOLEAN };
 const TIMER: Rules<TimerOperation> = {
   ...TARGET, op: oneOf('schedule', 'cancel'), timerKey: NAME, txn: NAME, follow: BOOLEAN, cron: NAME, timeZone: TEXT,
 };

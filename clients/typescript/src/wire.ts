@@ -23,6 +23,8 @@ export interface PushResult {
 /** A message as a pop delivers it. */
 export interface Delivered {
   id: string;
+  /** That of the job's first message, if this is a later one. */
+  originalId?: string;
   transactionId: string;
   /** That of its first push, if it is a replayed dead letter. */
   originalTransactionId?: string;
@@ -33,6 +35,8 @@ export interface Delivered {
   leaseId: string;
   deliveryAttempt: number;
   createdAt: string;
+  /** The job has a journal. */
+  journal?: boolean;
 }
 
 export interface Popped {
@@ -70,7 +74,8 @@ export interface Committed {
 }
 
 export const JOB_STATES = [
-  'scheduled', 'waiting', 'running', 'retrying', 'completed', 'failed', 'expired', 'cancelled', 'skipped', 'done',
+  'scheduled', 'waiting', 'running', 'retrying', 'suspended',
+  'completed', 'failed', 'expired', 'cancelled', 'skipped', 'done',
 ] as const;
 
 /** The states from `completed` on are final. */
@@ -115,6 +120,42 @@ export interface FoundJobs {
   jobs: JobStatus<never>[];
   /** The search has stopped at a limit, so there may be more. */
   partial?: boolean;
+}
+
+/** One fact about a job with steps. Rule W2 of docs/rules/step-rules.md says which members each kind has. */
+export interface JournalEntry {
+  index: number;
+  kind: 'step' | 'sleep' | 'wait' | 'received' | 'children' | 'event' | 'child';
+  at: string;
+  name?: string;
+  event?: string;
+  until?: string;
+  number?: number;
+  count?: number;
+  queue?: string;
+  id?: string;
+  state?: JobState;
+  value?: unknown;
+  error?: string;
+  valueOmitted?: boolean;
+}
+
+export interface JournalPage {
+  entries: JournalEntry[];
+  earlier?: string;
+  now: string;
+  length: number;
+  written: number;
+  generation: number;
+  events: number;
+  childrenEnded: number;
+}
+
+/** A suspended job wakes at the first of these. */
+export interface Suspension {
+  until?: string;
+  events?: number;
+  childrenEnded?: number;
 }
 
 export interface LogStored {

@@ -16,6 +16,7 @@ import type { Route } from './named.js';
 import { type Ending, outcomeOfFailure, run } from './run.js';
 import { MAX_TIMER_MS, pause } from './time.js';
 import type { Popped } from './wire.js';
+import type { Departure } from './workflow.js';
 
 export interface WorkerOptions {
   /** How many jobs run at once. The default is 16. */
@@ -26,6 +27,8 @@ export interface WorkerOptions {
   name?: string;
   /** With false, what handlers return is not stored. */
   results?: boolean;
+  /** For tests: starts a handler again after each of its steps, which shows the effects that are outside steps. */
+  replaySteps?: boolean;
   /** Stops the worker. */
   signal?: AbortSignal;
   /** Gets the errors after which the worker continues. The default is console.error. */
@@ -33,7 +36,8 @@ export interface WorkerOptions {
 }
 
 const OPTIONS: Rules<WorkerOptions> = {
-  concurrency: POSITIVE, leaseSeconds: POSITIVE, name: TEXT, results: BOOLEAN, signal: SIGNAL, onError: FUNCTION,
+  concurrency: POSITIVE, leaseSeconds: POSITIVE, name: TEXT, results: BOOLEAN, replaySteps: BOOLEAN, signal: SIGNAL,
+  onError: FUNCTION,
 };
 
 const MAX_POP = 64; // the broker's limit of partitions in one pop
@@ -78,7 +82,7 @@ export class Worker {
   readonly place: Place;
 
   readonly #route: (name?: string) => Route;
-  readonly #settings: Required<Omit<WorkerOptions, 'signal' | 'onError'>>;
+  readonly #settings: Required<Omit<WorkerOptions, 'replaySteps' | 'signal' | 'onError'>>;
   readonly #owner: Owner;
   readonly #acks: AckSender;
   readonly #hangUp = new AbortController();
@@ -104,13 +108,22 @@ export class Worker {
       leaseSeconds = 30,
       name = `${hostname().slice(0, 100)}-${process.pid}`,
       results = true,
+      replaySteps = false,
       onError = (error, job) => console.error('%s:', job?.id ?? place.queue, error),
     } = options;
     this.place = place;
     this.#route = route;
     this.#settings = { concurrency, leaseSeconds, name, results };
     const report: Owner['report'] = (error, job) => notify(onError, error, job);
-    this.#owner = { place, report, onOverdue: this.#giveUpSoon, onLost: this.#watchMaxRun };
+    this.#owner = {
+      place,
+      report,
+      onOverdue: this.#giveUpSoon,
+      onLost: this.#watchMaxRun,
+      onDeparture: (job, departure) => void this.#depart(job, departure),
+      isStopping: () => this.#isStopping,
+      replaysSteps: replaySteps,
+    };
     const abandoned = this.#abandon.signal;
     this.#acks = new AckSender(this.#owner, abandoned);
     // The worker's requests do not belong to the trace of the request that happens to start it.
@@ -261,6 +274,7 @@ export class Worker {
     if (route.timeoutMs) running.timeout = setTimeout(() => this.#timeOut(job), route.timeoutMs);
     this.#running.set(job, running);
     const ending = await run(job, route);
+    if (job.workflow?.hasDeparted) return;
     if (!this.#unwatch(job)) {
       this.#givenUp--;
       if (!running.isLeft) return;
@@ -268,6 +282,18 @@ export class Worker {
     }
     Lease.rescue(this.#owner.report);
     this.#end(job, job.calls ? await job.settle(ending) : ending, route);
+  }
+
+  /** Suspends or restarts a job, in place of its ack. */
+  async #depart(job: Delivery, departure: Departure): Promise<void> {
+    if (!this.#unwatch(job)) return void this.#givenUp--; // the job was decided without its handler
+    job.isEnding = true;
+    try {
+      await job.workflow!.depart(departure);
+    } catch (error) {
+      if (!job.isFenced) return this.#end(job, { error }, this.#route(job.name));
+    }
+    this.#forget(job);
   }
 
   /** Returns whether the worker was still waiting for the handler. */
@@ -322,7 +348,7 @@ export class Worker {
     const outcome = 'error' in ending
       ? outcomeOfFailure(job, ending.error, route, this.#owner)
       : { status: 'completed' as const, result: this.#settings.results ? ending.result : undefined };
-    if (job.isCompleted) return this.#forget(job);
+    if (job.isCompleted || job.isFenced) return this.#forget(job);
     const mayBeShutdown = outcome.status === 'failed' && !job.stopped;
     if (mayBeShutdown) void this.#failUnlessStopping({ job, outcome });
     else this.#ackSoon({ job, outcome });
