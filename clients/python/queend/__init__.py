@@ -2,6 +2,7 @@
 
 from ._dead_letters import FailedJob
 from ._handlers import Handler
+from ._journal import Event, JournalEntry
 from ._messages import Message, PushOptions, Timer
 from ._queue import FailureNotice, FoundJobs, JobAttempt, JobStatus, LogLine
 from ._store import Entry
@@ -9,6 +10,8 @@ from ._wire import KvOperation
 from .async_client import AsyncClient, AsyncJobHandle, AsyncKeys, AsyncLock, AsyncQueue
 from .client import Client, JobHandle, Keys, Lock, Queue
 from .errors import (
+    ChildFailed,
+    ChildOutcome,
     Conflict,
     DeadLetter,
     Duplicate,
@@ -23,8 +26,10 @@ from .errors import (
     Refused,
     ResultTimeout,
     RetryLater,
+    StepFailed,
     Stopped,
     StorageFull,
+    Suspended,
     Unauthorized,
     Unavailable,
     UnknownJob,
@@ -43,12 +48,15 @@ __all__ = [
     "AsyncQueue",
     "AsyncTask",
     "AsyncWorker",
+    "ChildFailed",
+    "ChildOutcome",
     "Client",
     "Conflict",
     "DeadLetter",
     "Duplicate",
     "Entry",
     "Error",
+    "Event",
     "FailedJob",
     "FailureNotice",
     "FoundJobs",
@@ -57,6 +65,7 @@ __all__ = [
     "JobAttempt",
     "JobHandle",
     "JobStatus",
+    "JournalEntry",
     "Keys",
     "KvOperation",
     "Lock",
@@ -74,8 +83,10 @@ __all__ = [
     "Refused",
     "ResultTimeout",
     "RetryLater",
+    "StepFailed",
     "Stopped",
     "StorageFull",
+    "Suspended",
     "Task",
     "Timer",
     "Unauthorized",

@@ -29,6 +29,11 @@ def describe(error: BaseException) -> str:
     return text.decode(errors="ignore")  # a cut may have split a character
 
 
+def summary_of(error: BaseException) -> str:
+    """Returns the type and the message of an error."""
+    return _heading(error, bare=False).encode(errors="replace")[:MAX_HEADING_BYTES].decode(errors="ignore")
+
+
 def stack_of(thread: int, work: object) -> TracebackType | None:
     """Returns where a running handler is: in work, if that is a suspended coroutine, or else in its thread."""
     frames: list[FrameType] = []  # the innermost first

@@ -277,8 +277,10 @@ class Engine:
         self._running.remove(ack.delivery)
         if call := ack.delivery.last_call:
             call.add_done_callback(lambda _: self._after_calls(ack))
-        else:
+        elif ack.delivery.needs_ack:
             self._decide(ack)
+        else:
+            self._after_calls(ack)
 
     def _after_calls(self, ack: Ack) -> None:
         with self._lock:

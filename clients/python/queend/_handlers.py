@@ -51,24 +51,31 @@ UNKNOWN = Route(Handler(_refuse), threaded=True)
 class Dispatcher:
     """routes are by name, where None is for jobs without one. All other jobs take the route otherwise."""
 
-    def __init__(self, routes: Mapping[str | None, Route], otherwise: Route, stores_results: bool) -> None:
+    def __init__(
+        self, routes: Mapping[str | None, Route], otherwise: Route, stores_results: bool, replays_steps: bool
+    ) -> None:
         self._routes = routes
         self._otherwise = otherwise
         self._stores_results = stores_results
+        self._replays_steps = replays_steps
         self._pid = os.getpid()
 
     def route(self, delivery: Delivery) -> Route:
         return self._routes.get(delivery.name, self._otherwise)
 
     async def run(self, delivery: Delivery, wait: _deferred.Wait) -> Ack:
-        """Runs one job, and never raises. It awaits nothing but wait, so a thread can run it without a loop."""
+        """Runs one job, and never raises. For a thread it never suspends, so that can run it without a loop."""
         route = self.route(delivery)
         if not delivery.begin(route.handler.timeout):
             return _acker.hand_back(delivery)
         delivery.retries = route.handler.retries
+        delivery.replays_steps = self._replays_steps
+        failure = result = None
         try:
-            job: object = Job(delivery) if route.threaded else AsyncJob(delivery)
+            job: Job[Any, Any] | AsyncJob[Any, Any] = Job(delivery) if route.threaded else AsyncJob(delivery)
             running.set(job)
+            if delivery.message.get("journal"):
+                await job._workflow().load()
             with _tracing.processing(delivery.lease.queue.name, delivery.id, delivery.headers):
                 value = route.handler.function(job)
                 if value is not None and inspect.isawaitable(value):
@@ -77,13 +84,15 @@ class Dispatcher:
                 if isinstance(result, TypeError | ValueError):  # only what is not JSON can have work in it
                     result = _acker.encode_result(await _deferred.resolve(value, wait))
         except BaseException as error:  # even SystemExit would end only this call, and leave the job leased
-            self._end_child(error)
-            if delivery.closed:  # the job was decided without its handler, so this ack is not sent
+            failure = error
+        running.set(None)
+        self._end_child(failure)
+        if delivery.workflow:
+            failure = await delivery.workflow.end(failure)
+        if failure is not None:
+            if delivery.closed or not delivery.needs_ack:  # the job was decided otherwise, so this ack is not sent
                 return _acker.hand_back(delivery)
-            return _acker.after_error(delivery, error)
-        finally:
-            running.set(None)
-        self._end_child(None)
+            return _acker.after_error(delivery, failure)
         if not self._stores_results or delivery.ending:
             result = None
         if isinstance(result, Exception):

@@ -6,13 +6,16 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from . import _json, _runtime, _wire
 from ._messages import NAME_HEADER
 from ._queue import QueueRef
 from ._transport import Request, log, route
 from .errors import Error, Stopped
+
+if TYPE_CHECKING:
+    from ._workflow import Workflow
 
 StopReason = Literal["cancelled", "timeout", "lost", "shutdown"]
 
@@ -39,6 +42,9 @@ class Delivery:
     log_bytes: float = 0  # of all its lines; infinite once the broker takes no more
     step: Future[None] | None = None  # the last atomic step
     refusal_caught: Callable[[], bool] | None = None  # is set when the handler gets the error of that step
+    workflow: "Workflow | None" = None
+    replays_steps = False  # the option of its worker
+    needs_ack = True  # not after a suspension, or after the broker has refused a request of its workflow with 409
     _stopping: threading.Event | None = None
 
     def __init__(self, lease: "Lease", message: _wire.PoppedMessage) -> None:

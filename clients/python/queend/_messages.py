@@ -32,7 +32,7 @@ class PushOptions(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class Message:
-    """A message with its id, for push_many, a timer, a transaction or an atomic step."""
+    """A message with its id, for push_many, a timer, a transaction, an atomic step or job.children."""
 
     queue: str
     id: str
@@ -148,6 +148,15 @@ class Builder(Generic[P]):
         if message.queue != self.name:
             raise ValueError(f"a message is not for the queue {self.name!r}")
         return message
+
+
+def child_of(message: Message) -> str:
+    """Returns a message as the item for a child, whose id the broker chooses."""
+    if not isinstance(message, Message):
+        raise TypeError(f"a child must be a message from queue.message, not {type(message).__name__}")
+    if message.options.get("id"):
+        raise ValueError("a child takes no id, because the broker gives it one")
+    return message.encoded.replace(f',"transactionId":"{message.id}"', "", 1)
 
 
 def check_options(options: PushOptions) -> None:

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypedDict, TypeVar
 
-from . import _checks, _json, _runtime, _wire
-from ._messages import Timer
+from . import _checks, _journal, _json, _runtime, _wire
+from ._messages import Timer, new_id
 from ._transport import Request, Transport, route
 from .errors import Conflict, NotFound
 
@@ -15,7 +15,7 @@ R = TypeVar("R")
 OWN_GROUP = "__QUEUE_MODE__"  # the broker's name for the group None
 POLL_SECONDS = 20
 PAGE_SIZE = 200
-UNFINISHED = ("scheduled", "waiting", "running", "retrying")
+UNFINISHED = ("scheduled", "waiting", "running", "retrying", "suspended")
 STATES = (*UNFINISHED, "completed", "failed", "expired", "cancelled", "skipped", "done")
 
 
@@ -160,9 +160,29 @@ class JobRef:
     async def cancel(self) -> JobStatus[Any]:
         return await self._change("cancel", repeatable=True)
 
-    async def retry(self) -> JobStatus[Any]:
+    async def retry(self, from_step: str | None) -> JobStatus[Any]:
         """It is not repeated, because the job may have run and failed again meanwhile."""
-        return await self._change("retry", repeatable=False)
+        _checks.text("from_step", from_step)
+        body = _json.encode({"from": from_step} if from_step else {})
+        return await self._change("retry", repeatable=False, body=body)
+
+    async def send(self, name: str, value: object, id: str | None) -> None:
+        _checks.text("the name of an event", name, required=True)
+        _checks.text("id", id)
+        event = {"name": name, "id": id or new_id()}
+        request = Request(self.route("events"), "number", _json.encode({**event, "value": value}))
+        try:
+            await self.queue.transport.request(request, repeatable=True)
+        except Conflict:  # an earlier attempt may be what has let the job end
+            if not any(entry.kind == "event" and entry.id == event["id"] for entry in await self.journal()):
+                raise
+
+    async def journal(self) -> list[_journal.JournalEntry]:
+        def get(earlier: str | None) -> _runtime.Work[_wire.Journal]:
+            request = Request(self.route("journal", earlier=earlier), "entries")
+            return self.queue.transport.request(request, repeatable=True)
+
+        return [_journal.entry_of(entry) for entry in (await _journal.read(get))["entries"]]
 
     async def delete(self) -> None:
         job = await self._look_up()
@@ -174,8 +194,8 @@ class JobRef:
         job: _wire.Job = await self.queue.transport.request(Request(self.route(**query), "state"), repeatable=True)
         return job
 
-    async def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
-        job = await self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)
+    async def _change(self, action: str, repeatable: bool, body: str = "{}") -> JobStatus[Any]:
+        job = await self.queue.transport.request(Request(self.route(action), "state", body), repeatable=repeatable)
         return status_of(job)
 
     def route(self, *action: str, **query: object) -> str:

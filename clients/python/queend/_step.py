@@ -74,8 +74,10 @@ def start(delivery: Delivery, result: object, transaction: Transaction) -> Futur
 
 
 def final_ack(ack: Ack) -> Ack | None:
-    """Returns the ack of a job whose handler and calls have ended, or None if its step has completed it."""
+    """Returns the ack of a job whose handler and calls have ended, or None if it needs none."""
     delivery = ack.delivery
+    if not delivery.needs_ack:
+        return None
     if delivery.step is None:
         return ack
     error = delivery.step.exception()

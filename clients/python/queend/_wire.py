@@ -98,6 +98,7 @@ class DeadLetterRow(TypedDict, total=False):
 
 class PoppedMessage(TypedDict, total=False):
     id: str
+    originalId: str
     transactionId: str
     originalTransactionId: str
     partition: str
@@ -106,6 +107,8 @@ class PoppedMessage(TypedDict, total=False):
     deliveryAttempt: int
     headers: dict[str, str]
     data: Any
+    createdAt: str
+    journal: bool
 
 
 class PopAnswer(TypedDict, total=False):
@@ -164,6 +167,34 @@ class LogRequest(TypedDict, total=False):
 class LogStored(TypedDict, total=False):
     cancelled: bool
     stored: int
+
+
+class JournalEntry(TypedDict, total=False):
+    index: int
+    kind: str
+    at: str
+    name: str
+    event: str
+    until: str
+    number: int
+    count: int
+    queue: str
+    id: str
+    state: str
+    value: Any
+    error: str
+    valueOmitted: bool
+
+
+class Journal(TypedDict, total=False):
+    entries: list[JournalEntry]
+    earlier: str
+    now: str
+    length: int
+    written: int
+    generation: int
+    events: int
+    childrenEnded: int
 
 
 class TxnAnswer(TypedDict, total=False):

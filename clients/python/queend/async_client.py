@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
+from ._journal import JournalEntry
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
 from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
@@ -172,8 +173,10 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         concurrency: int = 16,
         lease_seconds: int = 30,
         name: str | None = None,
+        replay_steps: bool = False,
     ) -> AsyncWorker:
-        return AsyncWorker(self._queue, handler, self._session.tasks_of(self._queue), concurrency, lease_seconds, name)
+        tasks = self._session.tasks_of(self._queue)
+        return AsyncWorker(self._queue, handler, tasks, concurrency, lease_seconds, name, replay_steps)
 
 
 class AsyncJobHandle(Generic[R]):
@@ -197,8 +200,14 @@ class AsyncJobHandle(Generic[R]):
     async def cancel(self) -> JobStatus[Any]:
         return await wait(self._job.cancel())
 
-    async def retry(self) -> JobStatus[Any]:
-        return await wait(self._job.retry())
+    async def retry(self, *, from_step: str | None = None) -> JobStatus[Any]:
+        return await wait(self._job.retry(from_step))
+
+    async def send(self, name: str, value: object = None, *, id: str | None = None) -> None:
+        await wait(self._job.send(name, value, id))
+
+    async def journal(self) -> list[JournalEntry]:
+        return await wait(self._job.journal())
 
     async def delete(self) -> None:
         await wait(self._job.delete())

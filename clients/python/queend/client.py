@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
+from ._journal import JournalEntry
 from ._messages import Builder, Message, PushOptions, Timer
 from ._permit import Permit
 from ._queue import FoundJobs, JobRef, JobStatus, QueueRef, find_jobs
@@ -194,6 +195,7 @@ class Queue(Builder[P], Generic[P, R]):
         concurrency: int = 16,
         lease_seconds: int = 30,
         name: str | None = None,
+        replay_steps: bool = False,
     ) -> Worker: ...
 
     @overload
@@ -204,6 +206,7 @@ class Queue(Builder[P], Generic[P, R]):
         concurrency: int = 16,
         lease_seconds: int = 30,
         name: str | None = None,
+        replay_steps: bool = False,
     ) -> Worker: ...
 
     def worker(
@@ -213,14 +216,17 @@ class Queue(Builder[P], Generic[P, R]):
         concurrency: int = 16,
         lease_seconds: int = 30,
         name: str | None = None,
+        replay_steps: bool = False,
     ) -> Worker:
         """Returns a worker that runs handler in threads, or if it is async, on one event loop that the worker starts.
 
         handler is one function, or a dict of them by the names of their jobs. The queue's tasks are added to it.
         Returning completes the job with that result, and raising fails it. lease_seconds is how long the jobs of a
         dead worker wait. name defaults to the host and the process id. A new group starts at the oldest message.
+        replay_steps is for tests: it starts a handler again after each of its steps, which shows effects outside them.
         """
-        return Worker(self._queue, handler, self._session.tasks_of(self._queue), concurrency, lease_seconds, name)
+        tasks = self._session.tasks_of(self._queue)
+        return Worker(self._queue, handler, tasks, concurrency, lease_seconds, name, replay_steps)
 
 
 class JobHandle(Generic[R]):
@@ -250,9 +256,23 @@ class JobHandle(Generic[R]):
         """Ends a waiting job, or tells the handler of a running one to stop. Without a group, it does so for all."""
         return run(self._job.cancel())
 
-    def retry(self) -> JobStatus[Any]:
-        """Makes a scheduled or retrying job due now, or gives a failed one new retries. Otherwise raises Conflict."""
-        return run(self._job.retry())
+    def retry(self, *, from_step: str | None = None) -> JobStatus[Any]:
+        """Makes a scheduled or retrying job due now, or gives a failed one new retries. Otherwise raises Conflict.
+
+        It also ends the sleeps and timeouts of a suspended job. from_step forgets that step and all later ones.
+        """
+        return run(self._job.retry(from_step))
+
+    def send(self, name: str, value: object = None, *, id: str | None = None) -> None:
+        """Stores an event for job.event, also before the job waits for it. Raises Conflict if the job has ended.
+
+        The job takes only the first event with an id, which is random by default.
+        """
+        run(self._job.send(name, value, id))
+
+    def journal(self) -> list[JournalEntry]:
+        """Returns all entries of the job's journal, the oldest first."""
+        return run(self._job.journal())
 
     def delete(self) -> None:
         """Removes the dead letter of a failed job. Raises Conflict if it has none."""

@@ -1,7 +1,9 @@
-"""The errors that the client raises, and the two that a handler raises to choose the outcome of its job."""
+"""The errors that the client raises, and those that a handler raises to choose the outcome of its job."""
 
 import math
 from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
 
 from . import _checks
 
@@ -112,3 +114,52 @@ class RetryLater(Exception):
 
 class DeadLetter(Exception):
     """Raised by a handler, this makes the job a dead letter without further retries."""
+
+
+class StepFailed(DeadLetter):
+    """The recorded error of a step with catch. Every delivery would get it, so it is a DeadLetter."""
+
+    def __init__(self, step: str, error: str) -> None:
+        super().__init__(step, error)
+        self.step = step
+        self.error = error  # the type and the message of what the step has raised
+
+    def __str__(self) -> str:
+        return f"the step {self.step!r} has failed: {self.error}"
+
+
+@dataclass(frozen=True)
+class ChildOutcome:
+    """How a child has ended."""
+
+    queue: str
+    id: str
+    state: str
+    result: Any
+    error: str | None
+    omitted: bool  # the journal had no room for its result or error
+
+
+class ChildFailed(DeadLetter):
+    """Not all children of a call have given a result. Every delivery would get this, so it is a DeadLetter."""
+
+    def __init__(self, step: str, outcomes: list[ChildOutcome]) -> None:
+        super().__init__(step, outcomes)
+        self.step = step
+        self.outcomes = outcomes  # of all children of the call, in order
+
+    def __str__(self) -> str:
+        failed = [child for child in self.outcomes if child.state != "completed" or child.omitted]
+        count = f"{len(failed)} of {len(self.outcomes)} children of {self.step!r} have no result"
+        return f"{count}: {_problem_of(failed[0])}" if failed else count
+
+
+def _problem_of(child: ChildOutcome) -> str:
+    if child.state == "completed":
+        return f"the result of job {child.id!r} was omitted, because the journal has no room for it"
+    detail = f": {child.error.splitlines()[0]}" if child.error else ""
+    return f"job {child.id!r} is {child.state}{detail}"
+
+
+class Suspended(BaseException):
+    """Ends a handler whose job has to wait. The job is suspended even if the handler catches it."""

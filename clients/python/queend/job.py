@@ -2,13 +2,16 @@
 
 import contextvars
 import threading
-from collections.abc import Coroutine, Iterable
-from typing import Any, Generic, TypeVar
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, Generic, NoReturn, TypeVar, overload
 
 from . import _json, _runtime, _step, _wire
+from ._hosts import LoopHost, ThreadHost
+from ._journal import Event
 from ._lease import Delivery, StopReason
 from ._messages import Message, Timer
 from ._transaction import Transaction
+from ._workflow import Workflow
 from .errors import Refused, Stopped
 
 P = TypeVar("P")
@@ -62,6 +65,18 @@ class _Job(Generic[P]):
         if self.stop_reason:
             raise Stopped(f"job {self.id!r} should stop: {self.stop_reason}")
 
+    def has(self, name: str) -> bool:
+        """Reports whether the journal has a step, a sleep, a wait or children with this name."""
+        return self._workflow().has(name)
+
+    def _workflow(self) -> Workflow:
+        delivery = self._delivery
+        with delivery.lease.lock:
+            if not delivery.workflow:
+                host = LoopHost(delivery) if isinstance(self, AsyncJob) else ThreadHost()
+                delivery.workflow = Workflow(delivery, host)
+            return delivery.workflow
+
 
 class Job(_Job[P], Generic[P, R]):
     """The job of a handler that runs in a thread."""
@@ -93,6 +108,44 @@ class Job(_Job[P], Generic[P, R]):
                 self._delivery.refusal_caught = lambda: True
             raise
 
+    def step(self, name: str, function: Callable[[str], object], *, catch: bool = False) -> Any:
+        """Calls function and records its value, which it returns as JSON brings it back.
+
+        Later deliveries get that value without the call. function gets a key that is the same at every attempt, so that
+        another system can drop a repetition. With catch, its error is recorded too, and raised as StepFailed.
+        """
+        _refuse_handler_loop()
+        return _runtime.run(self._workflow().step(name, function, catch))
+
+    def sleep(self, name: str, seconds: float) -> None:
+        """Waits without a worker: it raises Suspended, and the handler starts again when the time has passed."""
+        _refuse_handler_loop()
+        _runtime.run(self._workflow().sleep(name, seconds))
+
+    @overload
+    def event(self, name: str, *, timeout: None = None, step: str | None = None) -> Event: ...
+
+    @overload
+    def event(self, name: str, *, timeout: float | None, step: str | None = None) -> Event | None: ...
+
+    def event(self, name: str, *, timeout: float | None = None, step: str | None = None) -> Event | None:
+        """Waits like sleep for an event of JobHandle.send, which may have come earlier. A timeout returns None.
+
+        step names the wait, by default like the event. A job that waits for one event again needs another name.
+        """
+        _refuse_handler_loop()
+        return _runtime.run(self._workflow().event(name, timeout, step))
+
+    def children(self, name: str, messages: Iterable[Message]) -> list[Any]:
+        """Pushes jobs once, and waits like sleep until all have ended. Returns their results, or raises ChildFailed."""
+        _refuse_handler_loop()
+        return _runtime.run(self._workflow().children(name, messages))
+
+    def restart(self, data: P) -> NoReturn:
+        """Starts the job again with a new payload and an empty journal. It keeps the events that no wait has taken."""
+        _refuse_handler_loop()
+        _runtime.run(self._workflow().restart(data))
+
 
 class AsyncJob(_Job[P], Generic[P, R]):
     """The job of an async handler. Job describes the methods."""
@@ -111,6 +164,29 @@ class AsyncJob(_Job[P], Generic[P, R]):
     ) -> Coroutine[Any, Any, None]:
         """Starts the step at once, so that it counts even if the handler does not await it."""
         return _step.step_outcome(self._delivery, _step.start(self._delivery, result, Transaction(push, kv, timers)))
+
+    async def step(self, name: str, function: Callable[[str], object], *, catch: bool = False) -> Any:
+        """What function returns is awaited if it can be."""
+        return await self._workflow().step(name, function, catch)
+
+    async def sleep(self, name: str, seconds: float) -> None:
+        """If the handler waits for it through a task, as in asyncio.gather, a suspension cancels the handler."""
+        await self._workflow().sleep(name, seconds)
+
+    @overload
+    async def event(self, name: str, *, timeout: None = None, step: str | None = None) -> Event: ...
+
+    @overload
+    async def event(self, name: str, *, timeout: float | None, step: str | None = None) -> Event | None: ...
+
+    async def event(self, name: str, *, timeout: float | None = None, step: str | None = None) -> Event | None:
+        return await self._workflow().event(name, timeout, step)
+
+    async def children(self, name: str, messages: Iterable[Message]) -> list[Any]:
+        return await self._workflow().children(name, messages)
+
+    async def restart(self, data: P) -> NoReturn:
+        await self._workflow().restart(data)
 
 
 def _refuse_handler_loop() -> None:

@@ -39,6 +39,7 @@ class _Worker:
         concurrency: int,
         lease_seconds: int,
         name: str | None,
+        replay_steps: bool,
     ) -> None:
         _checks.seconds("lease_seconds", lease_seconds)
         _checks.whole("lease_seconds", lease_seconds or 0, 1)
@@ -51,6 +52,7 @@ class _Worker:
         self._concurrency = concurrency
         self._lease_seconds = lease_seconds
         self._name = name
+        self._replay_steps = replay_steps
         self._routes: dict[str | None, Route] = {}
         self._otherwise = UNKNOWN
         if isinstance(handlers, Mapping):
@@ -90,7 +92,7 @@ class _Worker:
             routes.setdefault(name, Route(task, threaded=not is_async(task.function)))
         if not routes:
             raise ValueError(f"the worker of {self._queue.name!r} has no handler, and its queue has no task")
-        return Dispatcher(routes, self._otherwise, self.stores_results)
+        return Dispatcher(routes, self._otherwise, self.stores_results, self._replay_steps)
 
     def _launch(self, loop: Callable[[], asyncio.AbstractEventLoop]) -> Future[None]:
         if self._done:

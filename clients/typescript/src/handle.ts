@@ -94,13 +94,11 @@ export class JobHandle<Result = unknown> {
     const { connection } = this.#place;
     const { group, partition } = this.#name;
     const body = connection.encode({ group, partition, name, value, id });
-    let isRepeated = false;
-    const onRetry = () => (isRepeated = true);
     try {
-      await connection.send({ path: `${jobPath(this.#name)}/events`, body, has: 'number', signal, onRetry });
+      await connection.send({ path: `${jobPath(this.#name)}/events`, body, has: 'number', signal });
     } catch (error) {
-      // The first attempt may be what has let the job end.
-      const mayBeStored = isRepeated && error instanceof Refused && error.status === 409;
+      // An earlier attempt may be what has let the job end.
+      const mayBeStored = error instanceof Refused && error.status === 409;
       const entries = mayBeStored ? await this.journal({ signal }) : [];
       if (!entries.some((entry) => entry.kind === 'event' && entry.id === id)) throw error;
     }
