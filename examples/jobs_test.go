@@ -19,19 +19,19 @@ import (
 	"queend/test/harness"
 )
 
-// requireInGuide checks that the guide to jobs shows a source file from a function to its end.
-func requireInGuide(t *testing.T, path, from string) {
+// requireInGuide checks that a guide shows a source file from a function to its end.
+func requireInGuide(t *testing.T, guide, path, from string) {
 	t.Helper()
 	source, err := os.ReadFile(path)
 	check(t, err)
-	page, err := os.ReadFile("../docs/guide/jobs.md")
+	page, err := os.ReadFile("../docs/guide/" + guide)
 	check(t, err)
 	_, code, _ := strings.Cut(string(source), from)
 	assert.Assert(t, strings.Contains(string(page), "```go\n"+from+code+"```\n"), "the guide differs from %s", path)
 }
 
 func TestAWebRequestStartsWatchesAndCancelsAJob(t *testing.T) {
-	requireInGuide(t, "export/main.go", "func routes")
+	requireInGuide(t, "jobs.md", "export/main.go", "func routes")
 	address := "127.0.0.1:" + harness.Port(t)
 	_, cmd := prepare(t, build(t, "./export"), address)
 	check(t, cmd.Start())
@@ -75,51 +75,19 @@ func TestAWebRequestStartsWatchesAndCancelsAJob(t *testing.T) {
 	check(t, cmd.Wait())
 }
 
-func TestABookIsPushedOnceAfterItsLastPageDespiteCrashesAndCopies(t *testing.T) {
-	requireInGuide(t, "fanin/main.go", "func finishPage")
+func TestABookIsBoundFromAllItsPagesDespiteCrashes(t *testing.T) {
+	requireInGuide(t, "workflows.md", "fanin/main.go", "func bindBook")
 	c, worker := prepare(t, build(t, "./fanin"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	// Without deduplication, only the recipe keeps a book from being pushed twice.
-	for queue, options := range map[string]map[string]any{
-		"pages": {"delivery": "parallel"}, "books": {"dedupWindowSeconds": 0},
-	} {
-		_, err := c.Configure(ctx, client.QueueConfig{Queue: queue, Options: options})
-		check(t, err)
-	}
-	var jobs []client.JobRef
-	push := func(book string, from, to, of int) {
-		var items []client.Item
-		for number := from; number <= to; number++ {
-			for range 2 {
-				id := fmt.Sprint(len(jobs))
-				jobs = append(jobs, client.JobRef{Queue: "pages", ID: id})
-				payload := fmt.Appendf(nil, `{"book":%q,"number":%d,"of":%d}`, book, number, of)
-				items = append(items, client.Item{Queue: "pages", TransactionID: id, Payload: payload})
-			}
-		}
-		_, err := c.Push(ctx, items)
-		check(t, err)
-	}
-	requireBooks := func(want string) {
-		t.Helper()
-		ended, err := c.WaitForJobs(ctx, jobs)
-		check(t, err)
-		for i := range ended {
-			assert.Equal(t, ended[i].State, client.JobCompleted)
-		}
-		books, err := c.Pop(ctx, client.Pop{Queue: "books", Batch: 10, AutoAck: true})
-		check(t, err)
-		got := ""
-		for i := range books {
-			got += books[i].TransactionID
-		}
-		assert.Equal(t, got, want)
-	}
+	const pages = 50
+	bind := client.Task[map[string]any]{Queue: "books", Name: "bind"}
+	item := bind.Item(map[string]any{"Title": "novel", "Pages": pages})
+	item.TransactionID = "novel"
+	_, err := c.Enqueue(ctx, item)
+	check(t, err)
 
-	push("novel", 1, 50, 50)
-	push("atlas", 1, 49, 50)
-	for lines := range 6 { // each of these is killed with its transactions in flight
+	for lines := range 3 { // each of these is killed with its acks in flight
 		crashing := exec.CommandContext(ctx, worker.Path, worker.Args[1:]...)
 		out, err := crashing.StdoutPipe()
 		check(t, err)
@@ -131,12 +99,13 @@ func TestABookIsPushedOnceAfterItsLastPageDespiteCrashesAndCopies(t *testing.T) 
 		assert.ErrorContains(t, crashing.Wait(), "killed")
 	}
 	check(t, worker.Start())
-	requireBooks("novel")
-	push("atlas", 50, 50, 50)
-	requireBooks("atlas")
-	push("novel", 50, 50, 50)
-	push("leaflet", 1, 1, 1)
-	requireBooks("leaflet")
+	ended, err := c.WaitForJobs(ctx, []client.JobRef{{Queue: "books", ID: "novel"}})
+	check(t, err)
+	want := "novel:"
+	for number := range pages {
+		want += fmt.Sprint(" page-", number+1)
+	}
+	assert.Equal(t, string(ended[0].Result), `"`+want+`"`)
 	check(t, worker.Process.Signal(syscall.SIGTERM))
 	check(t, worker.Wait())
 }

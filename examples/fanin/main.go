@@ -1,26 +1,28 @@
-// Fanin works on the jobs of the queue "pages", and pushes a job to "books" once all pages of a book are done.
+// Fanin binds each book of the queue "books" after its pages have been rendered as jobs of their own.
 package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	"queend/client"
 )
 
-// page is the payload of a job.
-type page struct {
-	Book   string `json:"book"`
-	Number int    `json:"number"`
-	Of     int    `json:"of"`
+type book struct {
+	Title string
+	Pages int
 }
+
+var (
+	bind   = client.Task[book]{Queue: "books", Name: "bind"}
+	render = client.Task[int]{Queue: "books", Name: "render"}
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -29,41 +31,31 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	options := client.ConsumeOptions{Queue: "pages", Concurrency: 8, Lease: 2 * time.Second}
-	err = c.Consume(ctx, options, func(ctx context.Context, m client.Message) error {
-		var p page
-		if err := json.Unmarshal(m.Data, &p); err != nil {
-			return fmt.Errorf("%w: %w", client.ErrDeadLetter, err)
-		}
-		fmt.Println("rendered page", p.Number, "of", p.Book)
-		return finishPage(ctx, p)
-	})
-	if err != nil {
+	options := client.ConsumeOptions{Concurrency: 8, Lease: 2 * time.Second}
+	if err := c.Work(ctx, options, bind.Handle(bindBook), render.Handle(renderPage)); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func finishPage(ctx context.Context, p page) error {
-	const week = 7 * 24 * 3600
-	step := client.Transaction{KV: []client.KVOp{
-		{Op: client.KVPutIfAbsent, Namespace: "pages-done", Key: fmt.Sprint(p.Book, "/", p.Number),
-			Value: []byte("true"), TTLSeconds: week, Required: true},
-		{Op: client.KVIncr, Namespace: "page-counts", Key: p.Book,
-			Delta: "1", Max: json.Number(fmt.Sprint(p.Of - 1)), TTLSeconds: week, Required: true},
-	}}
-	_, err := client.Complete(ctx, step)
-	if refused(err, "limit") { // at most one page is missing
-		step.KV[1].Max = json.Number(fmt.Sprint(p.Of))
-		step.Items = []client.Item{{Queue: "books", TransactionID: p.Book, Payload: []byte("{}")}}
-		_, err = client.Complete(ctx, step)
-	}
-	if refused(err, "exists") || refused(err, "limit") { // this page was counted before
-		return nil
-	}
-	return err
+func renderPage(ctx context.Context, _ client.Message, number int) error {
+	fmt.Println("rendered page", number)
+	return client.SetResult(ctx, fmt.Sprint("page-", number))
 }
 
-func refused(err error, reason string) bool {
-	var failure *client.PreconditionError
-	return errors.As(err, &failure) && failure.Reason == reason
+func bindBook(ctx context.Context, _ client.Message, b book) error {
+	var items []client.Item
+	for number := range b.Pages {
+		items = append(items, render.Item(number+1))
+	}
+	pages, err := client.Children[string](ctx, "render", items)
+	if err != nil {
+		return err // client.ErrSuspended until all pages have ended
+	}
+	bound, err := client.Step(ctx, "bind", func(context.Context, string) (string, error) {
+		return b.Title + ": " + strings.Join(pages, " "), nil
+	})
+	if err != nil {
+		return err
+	}
+	return client.SetResult(ctx, bound)
 }

@@ -1,6 +1,12 @@
 queues:
   orders:
     groups: {shop: {}}
+  checkouts:
+    preset: jobs
+    groups: {shop: {}}
+  parcels:
+    preset: jobs
+    groups: {shop: {}}
   mail:
     preset: jobs
     groups:

@@ -8,7 +8,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from conftest import until
+from conftest import run, until
 
 import queend
 
@@ -35,7 +35,7 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
     (tmp_path / "app.py").write_text(app)
     (tmp_path / "test_app.py").write_text(test)
 
-    def run(*arguments):
+    def python(*arguments):
         done = subprocess.run([sys.executable, *arguments], cwd=tmp_path, text=True, capture_output=True, timeout=60)
         assert (done.returncode, done.stderr) == (0, ""), done.stdout
         return done.stdout.splitlines()
@@ -44,7 +44,7 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
     with subprocess.Popen(command, cwd=tmp_path) as worker:
         try:
             for program in programs:
-                assert run("-c", program) == re.findall(r"print\(.*\)  # (.*)", program)
+                assert python("-c", program) == re.findall(r"print\(.*\)  # (.*)", program)
             (item,) = re.findall(r"```json\n(.*?)```", PAGE.read_text(), re.DOTALL)
             with urllib.request.urlopen(f"{queend_broker.url}/api/v1/push", f'{{"items":[{item}]}}'.encode()) as pushed:
                 id = json.load(pushed)[0]["transaction_id"]
@@ -55,4 +55,9 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
         finally:
             worker.terminate()
     assert worker.returncode == 0
-    run("-m", "pytest")
+    python("-m", "pytest")
+
+
+def test_the_example_of_the_guide_to_workflows_runs():
+    (program,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guide/workflows.md").read_text(), re.DOTALL)
+    assert run(program) == " ".join(re.findall(r"print\(.*\)  # (.*)", program)).split()

@@ -62,6 +62,12 @@ test("the examples of the client's page run, and have the right types for ESM an
   assert.equal(await withBroker(t, 'node', 'out/old.cjs'), 'a\n');
 });
 
+test('the examples of the guide to workflows run, and have the right types', async (t) => {
+  const output = extract('docs/guide/workflows.md', 'workflows.ts');
+  checkTypes('workflows.ts');
+  assert.equal(await withBroker(t, 'node', 'out/workflows.js'), output);
+});
+
 test('npm pack builds the code in a checkout that has none', () => {
   const checkout = join(project, 'checkout');
   for (const name of ['src', 'package.json', 'tsconfig.json', 'tsconfig.build.json', '.gitignore']) {
@@ -80,7 +86,9 @@ test('the example application does all its work', async (t) => {
   const output = await withBroker(t, 'sh', '-c', script, 'sh', resolve('../../examples/shop/queues.yaml'), tool('tsx'));
   const lines = output.trim().split('\n');
   assert.deepEqual(lines.filter((line) => line.startsWith('order 7')), ['order 7 placed', 'order 7 paid', 'order 7 shipped']);
-  assert.equal(lines.filter((line) => line.startsWith('mail')).length, 6);
+  assert.equal(lines.filter((line) => line.startsWith('mail: order')).length, 6);
+  assert.equal(lines.filter((line) => /^mail: .*: (please pay|on its way)$/.test(line)).length, 2);
+  assert.ok(lines.includes('the checkout is shipped as parcel-tea and parcel-cups'), lines.join('\n'));
   assert.ok(lines.includes('the export is at /files/sales.csv'), lines.join('\n'));
   assert.ok(lines.includes('the other export is cancelled'), lines.join('\n'));
 });

@@ -23,3 +23,15 @@ welcome.handler((job) => job.complete({ result: 7 }));
 export const count: number = await welcome.job('id').result();
 // @ts-expect-error a name is no argument of push
 await mail.push('welcome', { to: 'ann' });
+
+mail.work(async (job) => {
+  const [greeting, isSent] = await job.children('both', [welcome.message({ to: 'ann' }), mail.message(1)]);
+  const all: string[] = await job.children('all', ['ann', 'bo'].map((to) => welcome.message({ to })));
+  const { value } = await job.event<number>('sure');
+  const count: number = await job.step('count', async ({ key }) => key.length + greeting.length + all.length + value);
+  // @ts-expect-error a wait with a timeout may have no event
+  void (await job.event('unsure', { timeoutMs: count })).value;
+  // @ts-expect-error the payload has another type
+  await job.restart('text');
+  return isSent;
+});
