@@ -31,6 +31,7 @@ from .errors import (
     Suspended,
 )
 
+MAX_NAME_BYTES = 256
 POLL_SECONDS = 1  # between the reads for waits, while a step keeps the job from being suspended
 REPEAT_SECONDS = 1  # after a refusal that may pass, such as that of a full disk
 
@@ -206,6 +207,10 @@ class Workflow:
             self._open[call] = None
             return False
         recorded = self._journal.calls.get(name)
+        # The broker would refuse such a name too, but only after the step has had its effect.
+        if len(name.encode()) > MAX_NAME_BYTES or min(name) < " ":
+            limits = f"more than {MAX_NAME_BYTES} bytes or a control character"
+            raise self._fail(DeadLetter(f"the name {name[:MAX_NAME_BYTES]!r} has {limits}"))
         if name in self._names:
             raise self._fail(DeadLetter(f"the name {name!r} is used for two steps"))
         if recorded and recorded["kind"] != call.kind:

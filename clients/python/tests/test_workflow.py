@@ -254,6 +254,8 @@ def test_a_misused_name_and_a_broken_limit_make_a_dead_letter_even_if_caught(job
                     await job.sleep("a", 1)
                 case "kind":
                     await (job.step("a", str) if job.has("a") else job.sleep("a", 0.2))
+                case "long" | "line":
+                    await job.step("é" * 129 if job.data == "long" else "a\nb", lambda _: 1 / 0)
                 case "large":
                     await job.step("a", lambda _: "x" * 300_000)
                 case "bytes":
@@ -269,6 +271,7 @@ def test_a_misused_name_and_a_broken_limit_make_a_dead_letter_even_if_caught(job
     work(jobs.worker(kind(handle)))
     assert "the name 'a' is used for two steps" in dead_letter(jobs.push("twice"))
     assert "the journal has 'a' as 'sleep'" in dead_letter(jobs.push("kind"))
+    assert all("256 bytes or a control character" in dead_letter(jobs.push(data)) for data in ("long", "line"))
     assert "'a' cannot be recorded: the broker responded with 413" in dead_letter(jobs.push("large"))
     assert "the value of 'a' is not JSON" in dead_letter(jobs.push("bytes"))
     assert "'a' cannot be recorded: the broker responded with 400" in dead_letter(jobs.push("many"))

@@ -38,6 +38,8 @@ const DURATION = milliseconds(Number.MAX_SAFE_INTEGER);
 const STEP: Rules<StepOptions> = { catch: BOOLEAN };
 const EVENT: Rules<EventOptions> = { timeoutMs: DURATION, step: NAME };
 
+const MAX_NAME_BYTES = 256;
+const CONTROL = /[^ -\uffff]/;
 const POLL_MS = 1000; // between the reads for waits, while a step keeps the job from being suspended
 const REPEAT_MS = 1000; // after a refusal that may pass, such as that of a full disk
 
@@ -227,6 +229,11 @@ export class Workflow {
     check('the name of a step', name, NAME);
     if (!this.#mayGoOn()) return false;
     const recorded = this.#journal?.calls.get(name);
+    // The broker would refuse such a name too, but only after the step has had its effect.
+    if (Buffer.byteLength(name) > MAX_NAME_BYTES || CONTROL.test(name)) {
+      const limits = `more than ${MAX_NAME_BYTES} bytes or a control character`;
+      throw this.#fail(new DeadLetter(`the name ${quote(name.slice(0, MAX_NAME_BYTES))} has ${limits}`));
+    }
     if (this.#names.has(name)) throw this.#fail(new DeadLetter(`the name ${quote(name)} is used for two steps`));
     if (recorded && recorded.kind !== kind) {
       throw this.#fail(new DeadLetter(`the journal has ${quote(name)} as "${recorded.kind}", and not as "${kind}"`));

@@ -33,6 +33,8 @@ export type Checks = [
   None<Received<wire.Committed, Broker['TxnAnswer']>>,
   None<Received<Omit<wire.JobStatus, 'state'>, Broker['Job']>>, // the document does not list the states
   None<Received<wire.JobAttempt, Broker['JobAttempt']>>,
+  None<Received<Omit<wire.JournalEntry, 'kind' | 'state'>, Broker['JournalEntry']>>,
+  None<Received<Omit<wire.JournalPage, 'entries'>, Broker['Journal']>>,
   None<Received<wire.LogStored, Broker['LogStored']>>,
   None<Received<wire.DeadLetterRow, Broker['DeadLetterRow']>>,
   None<Received<wire.KeyResult, Broker['KvResult']>>,

@@ -195,6 +195,8 @@ test('a misused name and a broken limit make a dead letter, even if the handler 
     const cases: Record<string, () => Promise<unknown>> = {
       twice: () => job.step('a', () => 1).then(() => job.sleep('a', 1)),
       kind: () => (job.has('a') ? job.step('a', () => 1) : job.sleep('a', 100)),
+      long: () => job.step('é'.repeat(129), assert.fail),
+      line: () => job.step('a\nb', assert.fail),
       large: () => job.step('a', () => 'x'.repeat(300_000)),
       map: () => job.step('a', () => new Map([[1, 2]])),
       many: () => job.children('a', Array(10_001).fill(queue.message('none'))),
@@ -206,6 +208,7 @@ test('a misused name and a broken limit make a dead letter, even if the handler 
   });
   await assertDead(await queue.push('twice'), /the name "a" is used for two steps/);
   await assertDead(await queue.push('kind'), /the journal has "a" as "sleep"/);
+  for (const data of ['long', 'line']) await assertDead(await queue.push(data), /256 bytes or a control character/);
   await assertDead(await queue.push('large'), /"a" cannot be recorded: .*413/);
   await assertDead(await queue.push('map'), /the value of "a" is not JSON/);
   await assertDead(await queue.push('many'), /"a" cannot be recorded: .*400/);
