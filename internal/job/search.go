@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -110,10 +111,7 @@ func (r *reader) searchPartitions(
 		if from > p.Start { // only an unfinished job is worth a read from the bucket
 			from = min(from, r.NextPending(p, p.Start))
 		}
-		m, ready := r.Lookup.FindLast(p, id, r.Now, from, p.End-1)
-		letters, loaded := r.svc.deadLetters.At(r.Lookup, p, id)
-		_, wasReplayed := r.FindReplay(links, home, id)
-		if hasID := m.Found || len(letters) > 0 || wasReplayed; r.Needs(ready && loaded) && hasID {
+		if r.hasID(p, links, id, from) {
 			homes[home] = true
 		}
 	}
@@ -127,6 +125,16 @@ func (r *reader) searchPartitions(
 		return 0, errSearchLimit
 	}
 	return walk.From, nil
+}
+
+// hasID reports whether an id is that of a partition's message from an offset on, or of one that it has had as a dead
+// letter.
+func (r *reader) hasID(p *state.Partition, links []*state.Partition, id []byte, from queend.Offset) bool {
+	m, ready := r.Lookup.FindLast(p, id, r.Now, from, p.End-1)
+	letters, loaded := r.svc.deadLetters.At(r.Lookup, p, id)
+	_, wasReplayed := r.FindReplay(links, state.JobHome(p.Name), id)
+	found := m.Found || len(letters) > 0 || wasReplayed
+	return r.Needs(ready && loaded) && found
 }
 
 // maxFound bounds the result of a Search.
@@ -143,7 +151,11 @@ type Found struct {
 func (svc *Service) Search(ctx context.Context, tenant queend.ID, id []byte) (all []Found, partial bool, err error) {
 	r := svc.newReader(ctx, Scope{Tenant: tenant})
 	defer r.release()
-	for _, queue := range svc.queuesOf(ctx, tenant) {
+	queues, err := r.queuesToSearch(id)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, queue := range queues {
 		r.scope.Queue = queue
 		all, err = r.appendFound(all, id)
 		r.release()
@@ -176,18 +188,83 @@ func (r *reader) appendFound(all []Found, id []byte) ([]Found, error) {
 	return all, searchErr
 }
 
-// queuesOf returns the names of a tenant's queues in order, with those that have only timers so far.
-func (svc *Service) queuesOf(ctx context.Context, tenant queend.ID) (names []string) {
+// queuesToSearch returns the names of the queues that may have a job with an id, in order. Ruling a queue out is much
+// cheaper than finding nothing in it, because many share one hold of the lock and no state is read.
+func (r *reader) queuesToSearch(id []byte) (names []string, err error) {
+	tenant, scope := r.scope.Tenant, engine.ScopeOf(r.ctx)
+	var queues []*state.Queue
 	var timers state.View[state.Timer]
-	svc.engine.Locked(func() {
-		timers = svc.state.Timers.Frozen()
-		for _, q := range svc.state.Queues {
-			if q.Tenant == tenant && !q.IsInternal() {
-				names = append(names, q.Name)
-			}
-		}
+	r.svc.engine.Locked(func() {
+		timers = r.State.Timers.Frozen()
+		queues = slices.AppendSeq(make([]*state.Queue, 0, len(r.State.Queues)), maps.Values(r.State.Queues))
 	})
-	names = slices.AppendSeq(names, timers.Spaces(tenant))
+	withMessages, err := sift(r, queues, func(q *state.Queue) (bool, int) {
+		if q.Tenant != tenant || q.IsInternal() || !scope.Allows(q.Name) || r.State.Queues[q.ID] != q {
+			return false, 0
+		}
+		return r.mayHave(q, id)
+	})
+	if err != nil {
+		return nil, err
+	}
+	names, err = sift(r, slices.Collect(timers.Spaces(tenant)), func(name string) (bool, int) {
+		key := state.QueueKey{Tenant: tenant, Name: name}
+		may := r.svc.timers.HasUnhashed(key) || len(r.Scheduled(key, "", id)) > 0
+		return may && scope.Allows(name), 0
+	})
+	for _, q := range withMessages {
+		names = append(names, q.Name)
+	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !engine.ScopeOf(ctx).Allows(name) })
+	return slices.Compact(names), err
+}
+
+// sift returns the items that pass a test, which runs under the lock and says how many partitions it has searched.
+func sift[T any](r *reader, items []T, test func(T) (passes bool, partitions int)) (passed []T, err error) {
+	for len(items) > 0 && err == nil {
+		before, done := len(passed), 0
+		err = r.plan(func() error {
+			passed, done = passed[:before], 0
+			for spent := 0; done < len(items) && spent < searchStep; done++ {
+				passes, partitions := test(items[done])
+				if passes {
+					passed = append(passed, items[done])
+				}
+				spent += max(partitions, 1)
+			}
+			return nil
+		})
+		items = items[done:]
+		r.release()
+	}
+	return passed, err
+}
+
+// mayHave returns false only if no message, dead letter or outcome of a queue has an id. It leaves a queue with many
+// partitions or with offloaded ids to the full search, which is bounded.
+func (r *reader) mayHave(q *state.Queue, id []byte) (may bool, searched int) {
+	outcomes := r.State.OutcomeQueueOf(q)
+	searched = q.ByName.Len()
+	if outcomes != nil {
+		searched += outcomes.ByName.Len()
+	}
+	if searched > searchStep {
+		return true, 0
+	}
+	links := outcome.LinkPartitions(r.State, q)
+	for p := range r.partitionsOf(q) {
+		may = may || p.Start < p.LocalIDs() || r.hasID(p, links, id, p.LocalIDs())
+	}
+	if outcomes != nil {
+		for p := range r.partitionsOf(outcomes) {
+			may = may || r.Mentions(p, id)
+		}
+	}
+	return may, searched
+}
+
+// partitionsOf yields the partitions of a queue that has at most searchStep.
+func (r *reader) partitionsOf(q *state.Queue) iter.Seq[*state.Partition] {
+	walk := q.WalkFrom(1)
+	return r.State.Partitions.Views(slices.Values(walk.Next(searchStep)))
 }

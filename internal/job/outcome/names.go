@@ -114,3 +114,12 @@ func (r *Reader) NamedHomes(q *state.Queue, id []byte) (homes []string) {
 	}
 	return homes
 }
+
+// Mentions reports whether an outcome partition has an entry under an id in the default home, or a name of that id in
+// another.
+func (r *Reader) Mentions(outcomePartition *state.Partition, id []byte) bool {
+	if content, _ := state.SplitOutcomePartitionName(outcomePartition.Name); content == nameContent {
+		return r.HasName(outcomePartition, state.DefaultPartition, id) || r.HasName(outcomePartition, anyHome, id)
+	}
+	return HoldsJobs(outcomePartition) && r.HasName(outcomePartition, state.DefaultPartition, id)
+}
