@@ -58,7 +58,7 @@ linters:
         client:
           <<: *layer
           files: ["!$test", "${base-path}/client/*.go"]
-          allow: [queend/api/wire]
+          allow: [queend/api/wire, queend/api/jsonscan]
         building-blocks:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go", "${base-path}/segment/*.go", "${base-path}/index/*.go",

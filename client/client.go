@@ -172,7 +172,7 @@ type response struct {
 
 // decode unmarshals the body into out. An empty body leaves out unchanged.
 func (r response) decode(method, path string, out any) error {
-	if len(r.body) == 0 {
+	if len(r.body) == 0 || decodeUsual(r.body, out) {
 		return nil
 	}
 	if err := json.Unmarshal(r.body, out); err != nil {
