@@ -26,6 +26,8 @@ export interface DeadJob<Data = unknown> extends DeadLetterRow<Data> {
 const DATE: Rule = ['a valid Date', (value) => value instanceof Date && !Number.isNaN(value.getTime())];
 const FILTER: Rules<DeadLetterFilter> = { partition: NAME, errorContains: NAME, from: DATE, to: DATE };
 
+/** The first page of a listing is short, because many callers stop early. */
+export const FIRST_PAGE = 25;
 const PAGE = 100;
 const REPLAYS_AT_ONCE = 1000;
 
@@ -43,7 +45,7 @@ export class DeadLetters<Data = unknown> {
     const selection = this.#select(filter, arguments.length);
     const seen = new Set<string>();
     for (let offset = 0, total = 0; ;) {
-      const path = `/dlq?${query({ ...selection, offset, limit: PAGE })}`;
+      const path = `/dlq?${query({ ...selection, offset, limit: seen.size === 0 ? FIRST_PAGE : PAGE })}`;
       const page = await this.#place.connection.send<Page<Data>>({ path, has: 'totalCount' });
       if (page.totalCount === 0) await optionsOf(this.#place); // a mistyped queue must not look healthy
       const removed = total - page.totalCount;

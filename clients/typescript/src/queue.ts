@@ -2,7 +2,7 @@ import { check, checkCount, checkOptions, NAME, oneOf } from './check.js';
 import { query } from './connection.js';
 import { Refused } from './errors.js';
 import type { Place } from './handle.js';
-import { DeadLetters } from './letters.js';
+import { DeadLetters, FIRST_PAGE } from './letters.js';
 import { type Handler, type NamedHandler, NamedJob, router } from './named.js';
 import { optionsOf, QUEUE_OPTIONS } from './options.js';
 import { Producer } from './producer.js';
@@ -68,7 +68,8 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
     const { connection, queue, group } = this.#place;
     let after: string | undefined;
     do {
-      const path = `/jobs/${encodeURIComponent(queue)}?${query({ state, group, after })}`;
+      const limit = after === undefined ? FIRST_PAGE : undefined;
+      const path = `/jobs/${encodeURIComponent(queue)}?${query({ state, group, after, limit })}`;
       const page = await connection.send<{ jobs: JobStatus<never>[]; next: string | null }>({ path, has: 'jobs' });
       yield* page.jobs;
       after = page.next ?? undefined;
