@@ -105,7 +105,7 @@ func TestARowWithRandomIDsRunsBesideAnOlderBinary(t *testing.T) {
 
 // A call without its effect voids the row. A library that is not installed is reported as missing.
 func TestEveryCallOfTheClientsHasItsEffect(t *testing.T) {
-	rows := "calls-node,calls-python,calls-go"
+	rows := "calls-node,calls-python,calls-go,calls-operator"
 	if !testing.Short() {
 		rows += ",calls-size,jobs-node,jobs-policy"
 	}

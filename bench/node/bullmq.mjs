@@ -145,6 +145,14 @@ export function connect(address) {
       'promote': { before: pushDelayed, call: onJob((job) => job.promote()), check: is('waiting') },
       'retry': { before: push, given: giveUp, call: onJob((job) => job.retry()), check: is('waiting') },
       'delete': { before: push, given: giveUp, call: onJob((job) => job.remove()), check: isGone },
+      'retry-letter': { before: push, given: giveUp, call: onJob((job) => job.retry()), check: is('waiting') },
+      'delete-letter': { before: push, given: giveUp, call: onJob((job) => job.remove()), check: isGone },
+      'retry-all': { bulk: true, before: push, given: giveUp, call: () => jobs().retryJobs(), check: is('waiting') },
+      'delete-all': { bulk: true, before: push, given: giveUp, call: () => jobs().clean(0, 0, 'failed'), check: isGone },
+      'declare': {
+        call: () => jobs().setGlobalConcurrency(7),
+        check: async () => equal(await jobs().getGlobalConcurrency(), 7),
+      },
       'schedule': {
         call: schedule,
         check: async (n) => equal((await jobs().getJobScheduler(key(n)))?.pattern, YEARLY),

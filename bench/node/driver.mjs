@@ -62,16 +62,21 @@ async function drain(handle, count, concurrency) {
 }
 
 /** Yields the response to each step of a round. @param {import('./round.mjs').Row<any>} row */
-async function* steps({ before, given, beside, call, work, check, reads }) {
+async function* steps({ before, given, choose, beside, call, work, check, reads, bulk }) {
   const { count, callers, sample } = round;
   const stored = reads ? sample : count;
   let values = before ? await each(stored, PREPARERS, before) : [];
   if (given) await drain(given, stored, PREPARERS);
+  if (choose) values = await each(stored, PREPARERS, (n) => choose(values[n]));
   const stop = beside && library.work(beside, callers);
   yield {};
 
   if (work) {
     yield await drain(work, count, callers);
+  } else if (bulk) {
+    const read = stopwatch();
+    await call?.(0, undefined);
+    yield read();
   } else {
     const read = stopwatch();
     values = await each(count, callers, (n) => call?.(n % stored, values[n % stored]));
@@ -88,7 +93,8 @@ async function* steps({ before, given, beside, call, work, check, reads }) {
 }
 
 const setup = `Node.js ${process.version}, ${library.setup}`;
-console.log(JSON.stringify({ setup, calls: Object.keys(library.rows) }));
+const calls = Object.keys(library.rows);
+console.log(JSON.stringify({ setup, calls, bulk: calls.filter((call) => library.rows[call].bulk) }));
 let current;
 for await (const line of createInterface({ input: process.stdin })) {
   const request = JSON.parse(line);

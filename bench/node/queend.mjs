@@ -34,6 +34,14 @@ export function connect(address) {
   const onJob = (call) => (_, job) => call(job).then(() => job);
   /** @param {Handle} job */
   const logOf = async (job) => (await job.status({ history: true })).history?.[0].log?.map(({ line }) => line);
+  /** @param {Handle} job */
+  const withLetter = async (job) => ({ job, letter: (await job.status()).deadLetterId });
+  /** @param {number} _ @param {Handle} job */
+  const hasNoLetter = (_, job) => rejects(job.delete(), { name: 'Refused', status: 409 });
+  async function retryLimit() {
+    const response = await fetch(`http://${address}/api/v1/resources/queues/${round.queue}?limit=1`);
+    return /** @type {{ options: { retryLimit: number } }} */ (await response.json()).options.retryLimit;
+  }
   /** The client cannot read a timer. @param {number} n */
   async function hasTimer(n) {
     const response = await fetch(`http://${address}/api/v1/timers/${round.queue}/${key(n)}`);
@@ -133,7 +141,39 @@ export function connect(address) {
         before: forWorker,
         given: giveUp,
         call: onJob((job) => job.delete()),
-        check: (_, job) => rejects(job.delete(), { name: 'Refused' }),
+        check: hasNoLetter,
+      },
+      'retry-letter': {
+        before: forWorker,
+        given: giveUp,
+        choose: withLetter,
+        call: (_, { job, letter }) => jobs().deadLetters.retry(letter).then(() => job),
+        check: is('waiting'),
+      },
+      'delete-letter': {
+        before: forWorker,
+        given: giveUp,
+        choose: withLetter,
+        call: (_, { job, letter }) => jobs().deadLetters.delete(letter).then(() => job),
+        check: hasNoLetter,
+      },
+      'retry-all': {
+        bulk: true,
+        before: forWorker,
+        given: giveUp,
+        call: () => jobs().deadLetters.retryAll(),
+        check: is('waiting'),
+      },
+      'delete-all': {
+        bulk: true,
+        before: forWorker,
+        given: giveUp,
+        call: () => jobs().deadLetters.deleteAll(),
+        check: hasNoLetter,
+      },
+      'declare': {
+        call: () => jobs().declare({ retryLimit: 7 }),
+        check: async () => equal(await retryLimit(), 7),
       },
       'schedule': { call: schedule, check: async (n) => equal(await hasTimer(n), true) },
       'unschedule': {

@@ -14,11 +14,13 @@ import { randomBytes } from 'node:crypto';
  * @typedef {object} Row
  * @property {(n: number) => unknown} [before]
  * @property {Handler<Job>} [given]
+ * @property {(before: any) => unknown} [choose]
  * @property {Handler<Job>} [beside]
  * @property {(n: number, before: any) => unknown} [call]
  * @property {Handler<Job>} [work]
  * @property {(n: number, returned: any) => unknown} check
  * @property {boolean} [reads]
+ * @property {boolean} [bulk]
  */
 
 /**

@@ -16,18 +16,21 @@
 //
 //	before  stores what a call needs, and returns it
 //	given   is the handler of a worker that runs the jobs of before, as a part of the preparation
+//	choose  replaces what before has returned, once that worker has finished (only for Node.js)
 //	beside  is the handler of a worker that runs during the calls
 //	call    is the measured call, which gets what before has returned
 //	work    is the handler of a measured worker, in the place of call; each job must reach it exactly once
 //	check   gets what call has returned, or else what before has, and fails unless the call had its effect
 //
-// If a row only reads, before runs Round.Sample times, and the calls take turns at its values.
+// If a row only reads, before runs Round.Sample times, and the calls take turns at its values. In a bulk
+// row, call runs once for all of Round.Count jobs, and check gets what before has returned.
 package driver
 
 // Hello is the first line of a driver.
 type Hello struct {
 	Setup string   `json:"setup"` // the versions and the settings of the library
 	Calls []string `json:"calls"`
+	Bulk  []string `json:"bulk,omitempty"` // those that are made once, for all jobs of a round
 }
 
 // Round describes the calls of one round.

@@ -83,6 +83,30 @@ func (q *Queend) fill(ctx context.Context) error {
 	return nil
 }
 
+// FillForOperator is fill, after which the backlog gets a last job with the id "last", and its first one fails.
+func (q *Queend) FillForOperator(ctx context.Context) error {
+	if err := q.fill(ctx); err != nil {
+		return err
+	}
+	c := client.Caller{Target: q.process.Target}
+	defer c.Close()
+	last := func(dst []byte, _ int) []byte { return append(dst, `"transactionId":"last","payload":1`...) }
+	if err := PushItems(ctx, &c, backlogQueue, 1, last); err != nil {
+		return err
+	}
+	var pop struct {
+		Messages []struct{ TransactionID, PartitionID, LeaseID string }
+	}
+	path := "/api/v1/pop/queue/" + backlogQueue + "?batch=1&subscriptionMode=all&consumerGroup=" + loadGroup
+	if err := c.Ask(ctx, "GET", path, nil, 200, &pop); err != nil {
+		return err
+	}
+	m := pop.Messages[0]
+	ack := fmt.Appendf(nil, `{"transactionId":%q,"partitionId":%q,"leaseId":%q,"consumerGroup":%q,"status":"dlq"}`,
+		m.TransactionID, m.PartitionID, m.LeaseID, loadGroup)
+	return c.Ask(ctx, "POST", "/api/v1/ack", ack, 200, new(any))
+}
+
 func (r *redisPeer) durability() string {
 	return "the server is " + r.product + " with appendfsync always, no snapshots and no rewrite of the file"
 }

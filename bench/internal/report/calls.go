@@ -117,3 +117,54 @@ func (r *Result) callCells() string {
 	return fmt.Sprintf("%s | %.0f | %.1f | %.1f",
 		r.Entry, r.Median["msg_per_s"], r.Median["server_cpu_us_per_msg"], r.Median["client_cpu_us_per_msg"])
 }
+
+// renewedBy returns the row with the results of a later one in place of its own for the same calls.
+func (l *RowLine) renewedBy(later RowLine) RowLine {
+	isAlike := l.Rounds == later.Rounds && l.Seconds == later.Seconds
+	if !isAlike || !l.hasCalls() || !later.hasCalls() {
+		return later
+	}
+	whole := later
+	whole.Results, whole.Checks = nil, nil
+	done := map[Call]bool{}
+	for _, r := range slices.Concat(l.Results, later.Results) {
+		if done[r.Call] {
+			continue
+		}
+		done[r.Call] = true
+		from := l
+		if len(later.only(r.Call).Results) > 0 {
+			from = &later
+		}
+		whole.Results = append(whole.Results, from.only(r.Call).Results...)
+		ofOthers := func(c check) bool { return c.Call != r.Call }
+		whole.Checks = append(whole.Checks, slices.DeleteFunc(slices.Clone(from.Checks), ofOthers)...)
+	}
+	return whole
+}
+
+// RequestMS is the metric of a row that times single requests.
+const RequestMS = "request_ms"
+
+func (l *RowLine) hasRequests() bool { return l.hasCalls() && l.Results[0].Median[RequestMS] != 0 }
+
+// requestTable writes a line for each request, with a column for each entry.
+func (l *RowLine) requestTable(b *strings.Builder) {
+	entries := l.only(l.Results[0].Call).Results
+	b.WriteString("| Request |")
+	for _, e := range entries {
+		fmt.Fprintf(b, " %s, ms |", e.Entry)
+	}
+	b.WriteString("\n| --- |" + strings.Repeat(" ---: |", len(entries)) + "\n")
+	for _, first := range l.Results {
+		if first.Entry != entries[0].Entry {
+			continue
+		}
+		fmt.Fprintf(b, "| `%s` |", first.Call.Name)
+		for _, r := range l.only(first.Call).Results {
+			fmt.Fprintf(b, " %.1f |", r.Median[RequestMS])
+		}
+		b.WriteString("\n")
+	}
+	b.WriteString("\n")
+}

@@ -42,3 +42,30 @@ func TestACallHasTheFirstTargetThatSelectsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterRunReplacesOnlyItsCalls(t *testing.T) {
+	run := func(rounds int, rate float64, calls ...string) RowLine {
+		row := RowLine{Name: "calls", Rounds: rounds}
+		for _, name := range calls {
+			call := Call{name, 1}
+			row.Results = append(row.Results, Result{Call: call, Median: load.Metrics{"msg_per_s": rate}})
+			row.Checks = append(row.Checks, check{Call: call, Got: rate})
+		}
+		return row
+	}
+	d := &Data{}
+	f := func(row RowLine, want string) {
+		t.Helper()
+		d.put(row)
+		got := ""
+		for i, r := range d.Rows[0].Results {
+			got += r.Call.Name + decimal(r.Median["msg_per_s"]) + decimal(d.Rows[0].Checks[i].Got) + " "
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f(run(3, 1, "a", "b", "c"), "a11 b11 c11 ")
+	f(run(3, 2, "d", "b"), "a11 b22 c11 d22 ")
+	f(run(1, 3, "c"), "c33 ") // the table has one number of rounds
+}

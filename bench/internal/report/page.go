@@ -96,10 +96,10 @@ func (d *Data) read(path string) error {
 	return lines.Err()
 }
 
-// put adds a row, replacing an earlier result of the same row.
+// put adds a row, replacing an earlier result of the same row, or in a row of calls those of the same calls.
 func (d *Data) put(row RowLine) {
 	if i := slices.IndexFunc(d.Rows, func(r RowLine) bool { return r.Name == row.Name }); i >= 0 {
-		d.Rows[i] = row
+		d.Rows[i] = d.Rows[i].renewedBy(row)
 		return
 	}
 	d.Rows = append(d.Rows, row)

@@ -151,6 +151,8 @@ func (d *Data) section(b *strings.Builder, l RowLine, dir string) {
 	}
 	b.WriteString(".\n\n")
 	switch {
+	case l.hasRequests():
+		l.requestTable(b)
 	case l.hasCalls():
 		l.callTable(b)
 	case d.tables != nil:

@@ -15,6 +15,7 @@ import (
 const (
 	mostCalls     = 200_000
 	mostCallBytes = 128 << 20
+	bulkJobs      = 2000 // of a call that changes all at once
 )
 
 // runClients measures the calls of client libraries, one call after the other. The entries keep their servers and
@@ -26,7 +27,7 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 			s.release()
 		}
 	}()
-	var names []string
+	var names, bulk []string
 	for _, e := range f.Entries {
 		r.say("starting %s", e.name())
 		b, found, err := r.setUp(ctx, f, e)
@@ -42,7 +43,7 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 			return nil, fmt.Errorf("%s has no client library", e.System)
 		}
 		if names == nil {
-			names = d.Calls
+			names, bulk = d.Calls, d.Bulk
 		}
 		if err := b.Server().Pause(); err != nil {
 			return nil, err
@@ -56,7 +57,11 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 		if !report.Selects(f.Calls, name) {
 			continue
 		}
-		for _, callers := range f.Callers {
+		numbers := f.Callers
+		if slices.Contains(bulk, name) {
+			numbers = []int{1}
+		}
+		for _, callers := range numbers {
 			found, err := r.measureCall(ctx, f, entries, report.Call{Name: name, Callers: callers})
 			if err != nil {
 				return nil, err
@@ -116,6 +121,9 @@ func (s *contender) roundOfCalls(ctx context.Context, seconds float64, isTimed b
 	d := s.Fixture.System.(*peers.Driven)
 	count := min(int(s.callRate*seconds), mostCalls, mostCallBytes/s.Fixture.Shape.PayloadSize())
 	count = max(count, 2*s.Call.Callers)
+	if seconds > 0 && slices.Contains(d.Bulk, s.Call.Name) {
+		count = bulkJobs
+	}
 	if err := d.Prepare(ctx, s.Call.Name, s.Call.Callers, count); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"jobscale": runJobScale,
 
 	"clients":    runClients,
+	"operator":   runOperator,
 	"jobresults": runJobResults,
 	"joblookups": runJobLookUps,
 
