@@ -62,6 +62,7 @@ func TestAPowerCutLosesNoCallThatWasAnswered(t *testing.T) {
 			"/kv/queen-locks/l%230", "ann")
 		f("POST", "/timers", `[{"op":"schedule","queue":"q","timerKey":"later","txn":"t","delayMs":1e6,"payload":""}]`,
 			"/timers/q", "later")
+		f("POST", "/jobs/q/t/retry", "", "/audit", "job.retry")
 		f("POST", "/configure", `{"queue":"declared"}`, "/resources/queues", "declared")
 	})
 }

@@ -310,6 +310,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/jobs/:queue/:txn/cancel": {level: "RW", scope: refusesOther, doc: operation{id: "cancelJob"}},
 	"POST /api/v1/jobs/:queue/:txn/retry":  {level: "RW", scope: refusesOther, doc: operation{id: "retryJob"}},
+	"DELETE /api/v1/jobs/:queue/:txn":      {level: "RW", scope: refusesOther, doc: operation{id: "deleteJob"}},
 	"POST /api/v1/timers": {
 		level: "WO", scope: refusesOther,
 		body: `[{"op":"cancel","queue":"mine.q","timerKey":"k"},{"op":"cancel","queue":":queue","timerKey":"l"}]`,

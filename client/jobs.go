@@ -231,15 +231,12 @@ func (c *Client) RetryJob(ctx context.Context, ref JobRef) (Job, error) {
 
 // DeleteJob deletes the dead letter of a job. For a job that has none it returns an [Error] with the status 409.
 func (c *Client) DeleteJob(ctx context.Context, ref JobRef) error {
-	job, err := c.Job(ctx, ref)
-	if err != nil {
+	if err := ref.check(); err != nil {
 		return err
 	}
-	if job.DeadLetterID == "" {
-		text := fmt.Sprintf("job %q is %s, and has no dead letter to delete", ref.ID, job.State)
-		return &Error{Status: http.StatusConflict, Code: "conflict", Text: text}
-	}
-	return c.DeleteDeadLetter(ctx, job.DeadLetterID)
+	query := queryOf(map[string]string{"partition": ref.Partition, "group": ref.Group})
+	_, err := c.send(ctx, false, http.MethodDelete, api("jobs", ref.Queue, ref.ID), query, nil)
+	return err
 }
 
 // SetJobProgress replaces the progress of a job that a lease holds with up to 4 KiB of JSON, and reports whether the

@@ -30,7 +30,7 @@ var marks = map[string][]string{
 	"export":          {"done", "outcomes"},
 	"fetch":           {"entries"},
 	"import":          {"success", "cursors", "stored"},
-	"jobs":            {"queue", "jobs", "cancelled"},
+	"jobs":            {"queue", "jobs", "cancelled", "dlqId"},
 	"kv":              {"index", "results", "failedIndex"},
 	"lease":           {"renewed", "released"},
 	"leases":          {"leases"},

@@ -17,6 +17,9 @@ func MayWait(ctx context.Context) error {
 	return nil
 }
 
+// BatchPayloadBytes is the size up to which an operation within a commit batch copies a stored payload.
+const BatchPayloadBytes = 128 << 10
+
 // UnlessInBatch returns load for Plan, or within a commit batch a function that returns ErrMustWait.
 func UnlessInBatch(ctx context.Context, load func() error) func() error {
 	return func() error {

@@ -32,16 +32,26 @@ const AuditEntriesKept = 100_000
 // The change has already been made, so nothing may refuse its entry. RecordAudit therefore ignores
 // the disk gate, the write budget, push maintenance and the size limit of messages.
 func (svc *Telemetry) RecordAudit(ctx context.Context, tenant queend.ID, entry AuditEntry) error {
+	svc.LogAudit(tenant, entry)
+	return svc.engine.Await(ctx, svc.StoreAudit(tenant, entry))
+}
+
+// LogAudit is the part of RecordAudit that writes to the process's log, which may block.
+func (svc *Telemetry) LogAudit(tenant queend.ID, entry AuditEntry) {
 	entry.shorten()
 	fields := entry.logFields()
 	if tenant != state.DefaultTenant {
 		fields = append(fields, "tenant", tenant.String())
 	}
 	svc.engine.Config.Log.Info("audit", fields...)
+}
+
+// StoreAudit is the part of RecordAudit that adds to the trail. It does not wait, so a commit batch may call it.
+func (svc *Telemetry) StoreAudit(tenant queend.ID, entry AuditEntry) (lsn queend.LSN) {
+	entry.shorten()
 	payload := entry.encode()
-	var lsn queend.LSN
 	svc.engine.Locked(func() { lsn = svc.appendAudit(tenant, payload, entry.At) })
-	return svc.engine.Await(ctx, lsn)
+	return lsn
 }
 
 // appendAudit stores an encoded entry and trims the trail. The caller holds the lock.

@@ -11,7 +11,7 @@
 //	wait.go              long polls, and what wakes them
 //	list.go, sources.go  the pages of jobs in one state
 //	count.go             how many there are in each
-//	cancel.go, retry.go, progress.go
+//	cancel.go, retry.go, delete.go, progress.go
 //	export.go, import.go the outcomes in an export
 //	sweep.go             removing the annotations and links that are no longer needed
 package job

@@ -13,6 +13,8 @@ import (
 
 // Retry makes a scheduled or retrying job due now, and replays one that is a dead letter to its own group (J7).
 // producer is the subject of the caller's token.
+//
+// Within a commit batch, ErrMustWait means that nothing has changed, and an *Unread that the job has been retried.
 func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *string) (Job, error) {
 	r := svc.newReader(ctx, scope)
 	defer r.release()
@@ -31,11 +33,35 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 		return Job{}, cmp.Or(svc.engine.AwaitAll(ctx), err)
 	}
 	r.scope.Group = v.Group
-	jobs, err := r.afterChange(&ref)
+	retried, err := r.afterRetry(&ref)
+	if errors.Is(err, engine.ErrMustWait) {
+		return Job{}, &Unread{svc, r.scope, ref}
+	}
+	return retried, err
+}
+
+func (r *reader) afterRetry(ref *Ref) (Job, error) {
+	jobs, err := r.afterChange(ref)
 	if err != nil {
 		return Job{}, err
 	}
 	return jobs[0], nil
+}
+
+// Unread is a job that was retried within a commit batch, and whose new state cannot be read without waiting.
+type Unread struct {
+	svc   *Service
+	scope Scope
+	ref   Ref
+}
+
+func (*Unread) Error() string { return "the job has been retried, but reading it must wait" }
+
+// Read returns the result of the retry. It must run outside the batch.
+func (u *Unread) Read(ctx context.Context) (Job, error) {
+	r := u.svc.newReader(ctx, u.scope)
+	defer r.release()
+	return r.afterRetry(&u.ref)
 }
 
 // endDelay commits the end of the retry delay of a job, or of its ordered partition.

@@ -11,7 +11,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
-	"queend/internal/store"
+	"queend/internal/state"
 )
 
 // Fired is the result of firing a timer ahead of its time.
@@ -26,10 +26,10 @@ type Fired struct {
 var errChanged = errors.New("the timer has changed")
 
 // FireNow pushes the message of a timer at once (T31). A recurring timer keeps its next slot. If the
-// message cannot be stored now, the call is refused and the timer stays as it is.
+// message cannot be stored now, the call is refused and the timer stays as it is. It may run within a commit batch.
 func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key string) (Fired, error) {
 	for ctx.Err() == nil {
-		t, err := svc.read(tenant, queue, key)
+		t, err := svc.readToFire(ctx, tenant, queue, key)
 		if err != nil {
 			return Fired{}, err
 		}
@@ -42,6 +42,30 @@ func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key st
 		}
 	}
 	return Fired{}, engine.ErrDeadline
+}
+
+// readToFire is read, which within a commit batch takes only a small body that is still in memory.
+func (svc *Service) readToFire(ctx context.Context, tenant queend.ID, queue, key string) (t *stored, err error) {
+	if engine.MayWait(ctx) == nil {
+		return svc.read(tenant, queue, key)
+	}
+	svc.engine.Locked(func() {
+		timer, found := svc.find(tenant, queue, key)
+		if !found {
+			return
+		}
+		p := svc.state.Partitions.Get(timer.Body.Partition)
+		if p == nil || !p.InTail(timer.Body.Offset) || timer.BodyBytes > engine.BatchPayloadBytes {
+			err = engine.ErrMustWait
+			return
+		}
+		t = &stored{Timer: timer}
+		t.body, err = state.DecodeTimerBody(new(p.Tail.Message(timer.Body.Offset)))
+	})
+	if err != nil { // read also reports a damaged body
+		return nil, engine.ErrMustWait
+	}
+	return t, nil
 }
 
 func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
@@ -66,7 +90,8 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 	fired.TxnID = bytes.Clone(f.item.TxnID)
 	envelopes := svc.producer.EncryptAhead(engine.Request, t.Tenant, slices.Values([]*produce.PushItem{&f.item}))
 	var refused error
-	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+	lookup := svc.store.NewLocalLookup()
+	err = svc.engine.Plan(func() (ready bool) {
 		if refused = svc.checkEarlyFiring(t); refused != nil {
 			return true
 		}
@@ -74,7 +99,8 @@ func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
 		ready, refused = svc.planStep([]*firing{&f}, lookup, envelopes)
 		fired.Duplicate, refused = svc.counters.Duplicates > duplicates, asRefusal(refused)
 		return ready
-	})
+	}, engine.UnlessInBatch(ctx, lookup.Load))
+	lookup.Release()
 	if f.waits && refused == nil {
 		refused = engine.Refuse(engine.CodeConflict,
 			"the timer is due now, but waits for the unfinished job with its id")

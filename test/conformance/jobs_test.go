@@ -144,6 +144,24 @@ func TestJ7_AnApplicationCanDeclineTheAuditOfACancelButNotOfARetry(t *testing.T)
 	}
 }
 
+func TestJ7_DeletingAJobRemovesOnlyItsDeadLetter(t *testing.T) {
+	e := shared(t).with("X-Queen-Audit", "false")
+	q := e.jobQueue("failed", "waiting")
+	held := e.pop(q, "batch=1").want("failed")
+	accepted(e.ackItems("", ackItem("failed", held.pid(), held.lease, "dlq"))...)
+	letter := e.job(q, "failed").str("deadLetterId")
+	e.del(jobPath(q, "waiting", "")).want(409)
+	e.del(jobPath(q, "ghost", "")).want(404)
+	e.del(jobPath(q, "failed", "")).obj(200).is("dlqId", letter)
+	e.del(jobPath(q, "failed", "")).want(409)
+	e.job(q, "failed").is("state", "failed")
+	e.post(jobPath(q, "failed", "/retry"), "").want(409)
+	entries := e.get("/api/v1/audit?action=dlq.delete&queue=" + arg(q)).obj(200).list("entries")
+	assert.Equal(t, len(entries), 1)
+	assert.Equal(t, entries[0].str("details", "id"), "failed")
+	assert.Equal(t, entries[0].str("details", "dlqId"), letter)
+}
+
 func TestJ9_JobsAreListedInPagesAndCounted(t *testing.T) {
 	e := shared(t)
 	q := e.jobQueue("a", "b", "c", "d")

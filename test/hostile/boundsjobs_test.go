@@ -33,6 +33,10 @@ func (s *loadedBroker) jobCases() []boundsCase {
 			s.must(200, "POST", "/api/v1/ack", s.leaseScratch(1)[0]+`,"status":"dlq"}`)
 			return boundsRequest{"/api/v1/jobs/scratch/0/retry", nil, `"waiting"`, 1}
 		}),
+		onScratch("DELETE "+one, "", func() boundsRequest {
+			s.must(200, "POST", "/api/v1/ack", s.leaseScratch(1)[0]+`,"status":"dlq"}`)
+			return boundsRequest{"/api/v1/jobs/scratch/0", nil, `"dlqId"`, 1}
+		}),
 		onScratch("POST "+one+"/progress", "largest", func() boundsRequest {
 			var pop struct{ LeaseID string }
 			s.get(fmt.Sprint("/api/v1/pop/queue/scratch?batch=", n), &pop)

@@ -204,7 +204,7 @@ type deadLetterDeleted struct {
 }
 
 var _ = Routes.Add("DELETE /api/v1/dlq/:id", httpx.ReadWrite, httpx.ByPath, httpx.Answer("delete", deleteDeadLetter),
-	httpx.Strict, httpx.Audit{Action: "dlq.delete", Details: "dlqId"})
+	httpx.Batches|httpx.Strict, httpx.Audit{Action: "dlq.delete", Details: "dlqId"})
 
 func deleteDeadLetter(ctx context.Context, r *httpx.Request) (*deadLetterDeleted, error) {
 	text := r.Param("id")
@@ -315,7 +315,8 @@ func (n *targetName) Decode(f httpx.Field) error {
 }
 
 var _ = Routes.Add("POST /api/v1/dlq/:id/replay", httpx.ReadWrite, httpx.ByHandler,
-	httpx.AnswerBody("replay", replayDeadLetter), httpx.Strict|httpx.OptionalBody|httpx.NullBody, replayAudit)
+	httpx.AnswerBody("replay", replayDeadLetter), httpx.Strict|httpx.OptionalBody|httpx.NullBody, replayAudit,
+	httpx.Batches)
 
 func replayDeadLetter(ctx context.Context, r *httpx.Request, body *replayBody) (httpx.Appended, error) {
 	to := deadletter.ReplayTarget{

@@ -41,6 +41,13 @@ type Audit struct {
 // Names returns the actions that a route can record.
 func (a Audit) Names() []string { return strings.Fields(a.Action + " " + a.Actions) }
 
+// AuditLine is an entry that is in its trail, but not yet in the process's log. A write to that may block, which
+// within a commit batch would hold up all commits.
+type AuditLine struct {
+	Tenant queend.ID
+	Entry  inspect.AuditEntry
+}
+
 // withheld lists the details of which an entry shows only that they were sent, because they may
 // contain the content of messages.
 var withheld = []string{"payload", "errorContains"}
@@ -54,6 +61,9 @@ func (r *Request) serveAudited(handler func(*Request)) {
 	entry := r.newAuditEntry()
 	r.locateChange(&entry) // first, because the handler may delete what an id names
 	handler(r)
+	if r.MustWait { // its repeat makes the entry
+		return
+	}
 	entry.Uncertain = r.failedOpenly()
 	if r.Unchanged || r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && !entry.Uncertain || !r.describeChange(&entry) {
 		return
@@ -62,13 +72,19 @@ func (r *Request) serveAudited(handler func(*Request)) {
 }
 
 // record waits until an entry is durable. It returns false if it has replaced the response by an error.
+// Within the commit batch of a call, the entry shares the commit of its change.
 func (r *Request) record(entry inspect.AuditEntry) bool {
+	entry.At = r.changeAt
+	if r.Batch != nil && r.Call != nil {
+		r.Broker.Telemetry.StoreAudit(r.Tenant, entry)
+		r.Unlogged = append(r.Unlogged, AuditLine{r.Tenant, entry})
+		return true
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	if entry.Uncertain {
 		cancel() // an error response promises nothing, and must not wait for a stalled disk again
 	}
-	entry.At = r.changeAt
 	err := r.Broker.Telemetry.RecordAudit(ctx, r.Tenant, entry)
 	if err == nil || entry.Uncertain {
 		return true

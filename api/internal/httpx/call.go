@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"context"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -20,6 +21,7 @@ type Call struct {
 	Ctx    fasthttp.RequestCtx
 	Memory *membudget.Share
 	Undo   func() // runs if the response cannot be written
+	Rest   func() // sets the response after a batch has been committed; see AnswerLater
 
 	gone chan struct{} // closed by HangUp
 }
@@ -69,6 +71,20 @@ func (r *Request) ServeCarried(badPath error) {
 	if r.AcceptHead(len(r.Body()), badPath) && r.mayBeCarried() {
 		r.Route.Serve(r)
 	}
+}
+
+// AnswerLater is for a handler that has made its change within a batch, but would have to wait for what its response
+// shows. A repeat would make the change twice. The request is therefore audited and committed as a success, and answer
+// runs afterwards on the goroutine of the call. The handler returns the error.
+func AnswerLater[T any](r *Request, operation string, answer func(context.Context) (T, error)) error {
+	later := &Request{Route: r.Route, Broker: r.Broker, Tenant: r.Tenant, Caller: r.Caller, RequestID: r.id()}
+	later.Ctx, later.Server, later.Query, later.Memory, later.Call = r.Ctx, r.Server, r.Query, r.Memory, r.Call
+	r.Call.Rest = func() {
+		defer later.Finish()
+		defer later.RecoverPanic()
+		respond(later, operation, func(ctx context.Context, _ *Request) (T, error) { return answer(ctx) })
+	}
+	return ErrResponded
 }
 
 // FitsBatch reports whether the handler of a call may be tried within a commit batch.

@@ -62,7 +62,8 @@ type Request struct {
 	changed   bool             // this attempt has changed something, whatever its response says
 	uncertain bool             // an earlier attempt may have changed something
 
-	Call *Call // nil unless it came over a multiplexed connection
+	Call     *Call       // nil unless it came over a multiplexed connection
+	Unlogged []AuditLine // the entries that a call has made within a batch
 
 	// Used by the fast path (package data).
 	Batch      *broker.CommitBatch

@@ -114,7 +114,7 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("retry", retryJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
-	httpx.Audit{Action: "job.retry"})
+	httpx.Batches, httpx.Audit{Action: "job.retry"})
 
 // retryJob follows rule J7.
 func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*wire.Job, error) {
@@ -123,7 +123,36 @@ func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*wire.J
 		return nil, err
 	}
 	found, err := r.Broker.Jobs.Retry(ctx, scope, ref, r.Producer)
+	if unread, is := errors.AsType[*job.Unread](err); is {
+		return nil, httpx.AnswerLater(r, "retry", func(ctx context.Context) (*wire.Job, error) {
+			found, err := unread.Read(ctx)
+			return new(jobOf(scope.Queue, &found)), err
+		})
+	}
 	return new(jobOf(scope.Queue, &found)), err
+}
+
+// jobDeleted names the dead letter that a job had.
+type jobDeleted struct {
+	Success bool   `json:"success"`
+	ID      string `json:"dlqId"`
+}
+
+var _ = Routes.Add("DELETE /api/v1/jobs/:queue/:txn", httpx.ReadWrite, httpx.ByPath, httpx.Answer("delete", deleteJob),
+	httpx.Batches|httpx.Strict, selectorParams, httpx.Audit{Action: "dlq.delete"})
+
+// deleteJob follows rule J7.
+func deleteJob(ctx context.Context, r *httpx.Request) (*jobDeleted, error) {
+	scope, ref, err := auditedTarget(r, &jobSelector{})
+	if err != nil {
+		return nil, err
+	}
+	gone, err := r.Broker.Jobs.Delete(ctx, scope, ref)
+	if !gone.ID.IsZero() { // also if its commit is uncertain
+		details := r.AuditDetails
+		details["dlqId"], details["consumerGroup"], details["partition"] = gone.ID.String(), gone.Group, gone.Partition
+	}
+	return &jobDeleted{true, gone.ID.String()}, err
 }
 
 // auditedTarget is jobSelector.target for a change, which the audit trail records.

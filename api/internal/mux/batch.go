@@ -32,6 +32,7 @@ type batch struct {
 	began   int64
 	frames  []byte
 	pending []pending
+	audited []httpx.AuditLine
 
 	watchdog *time.Timer // calls giveUp
 	gaveUp   sync.WaitGroup
@@ -47,7 +48,7 @@ type pending struct {
 }
 
 // try serves a call unless it needs a goroutine, and reports whether it is finished. A long response needs one too,
-// which sends it in parts once it is durable.
+// which sends it in parts once it is durable. So does one that httpx.AnswerLater has put off.
 func (b *batch) try(call *call) (finished bool) {
 	began := b.server.Now()
 	r, response := &b.request, &call.Ctx.Response
@@ -57,13 +58,14 @@ func (b *batch) try(call *call) (finished bool) {
 	}
 	r.Broker, r.Batch = b.broker, b.commit
 	r.ServeCarried(nil)
+	b.audited = append(b.audited, r.Unlogged...)
 	if r.MustWait {
 		call.reset()
 		return false
 	}
 	r.Finish()
 	body := response.Body()
-	isLong := len(body) > partBytes
+	isLong := len(body) > partBytes || call.Rest != nil
 	r.KeepResponse(len(body))
 	if !isLong {
 		b.frames = appendLast(b.frames, call.id, &response.Header, body)
@@ -109,13 +111,24 @@ func (b *batch) end() (durable bool) {
 		b.watchdog.Reset(limit)
 	}
 	err := commit.End() // a sync cannot be interrupted
-	if !b.watchdog.Stop() {
+	isInTime := b.watchdog.Stop()
+	b.logAudit()
+	if !isInTime {
 		b.gaveUp.Wait()
 		return false
 	}
 	b.gaveUp.Done()
 	b.respond(err)
 	return err == nil
+}
+
+// logAudit writes the audit entries of the batch to the process's log.
+func (b *batch) logAudit() {
+	for _, line := range b.audited {
+		b.broker.Telemetry.LogAudit(line.Tenant, line.Entry)
+	}
+	clear(b.audited)
+	b.audited = b.audited[:0]
 }
 
 // giveUp responds to a batch whose commit hangs, and ends the connection, which nothing reads meanwhile.

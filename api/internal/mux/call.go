@@ -19,7 +19,7 @@ type call struct {
 	httpx.Call
 	conn      *conn
 	id        int
-	isHandled bool          // a batch has set its response
+	isHandled bool          // a batch has set its response, or left that to Rest
 	start     chan struct{} // receives for each request, and is closed after the last
 }
 
@@ -53,6 +53,8 @@ func (call *call) serve() {
 	c, response := call.conn, &call.Ctx.Response
 	if !call.isHandled {
 		c.server.ServeCall(&call.Call)
+	} else if call.Rest != nil {
+		call.Rest()
 	}
 	rest, err := call.sendParts(response)
 	if err != nil { // as on a plain connection, only its end can tell that a response has broken off
@@ -82,7 +84,7 @@ func (call *call) reset() {
 	call.Ctx.Response.ReleaseBody(maxBodyBytes)
 	call.Ctx.Response.Reset() // this also ends a streamed response
 	call.Memory.Release()
-	call.Undo, call.isHandled = nil, false
+	call.Undo, call.Rest, call.isHandled = nil, nil, false
 }
 
 // sendParts sends all of the body but its last part, which it returns.

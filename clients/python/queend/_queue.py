@@ -8,7 +8,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar
 from . import _checks, _json, _runtime, _wire
 from ._messages import Timer
 from ._transport import Request, Transport, route
-from .errors import Conflict, NotFound
+from .errors import NotFound
 
 R = TypeVar("R")
 
@@ -155,7 +155,8 @@ class JobRef:
         _checks.text("partition", self.partition, empty=True)
 
     async def status(self, history: bool = False) -> JobStatus[Any]:
-        return status_of(await self._look_up(history="true" if history else None))
+        request = Request(self.route(history="true" if history else None), "state")
+        return status_of(await self.queue.transport.request(request, repeatable=True))
 
     async def cancel(self) -> JobStatus[Any]:
         return await self._change("cancel", repeatable=True)
@@ -165,14 +166,7 @@ class JobRef:
         return await self._change("retry", repeatable=False)
 
     async def delete(self) -> None:
-        job = await self._look_up()
-        if "deadLetterId" not in job:
-            raise Conflict(f"job {self.id!r} is {job['state']}, and has no dead letter to delete", code="conflict")
-        await self.queue.delete_dead_letter(job["deadLetterId"])
-
-    async def _look_up(self, **query: object) -> _wire.Job:
-        job: _wire.Job = await self.queue.transport.request(Request(self.route(**query), "state"), repeatable=True)
-        return job
+        await self.queue.transport.request(Request(self.route(), "dlqId", method="DELETE"), repeatable=False)
 
     async def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
         job = await self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)

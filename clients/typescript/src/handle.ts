@@ -1,8 +1,7 @@
 import { BOOLEAN, checkCount, checkOptions, SIGNAL } from './check.js';
 import { type Connection, query } from './connection.js';
-import { NotCompleted, Refused } from './errors.js';
+import { NotCompleted } from './errors.js';
 import { exact } from './json.js';
-import { DeadLetters } from './letters.js';
 import { type JobName, jobPath, type Results } from './results.js';
 import type { JobStatus, PushResult } from './wire.js';
 
@@ -71,9 +70,9 @@ export class JobHandle<Result = unknown> {
   /** Deletes the dead letter of a failed job. A job without one is Refused with 409. */
   async delete(): Promise<void> {
     checkCount(arguments.length, 0);
-    const { state, deadLetterId } = await this.status();
-    if (deadLetterId) return new DeadLetters(this.#place).delete(deadLetterId);
-    throw new Refused(`job ${JSON.stringify(this.id)} is ${state}, and has no dead letter to delete`, 409, 'conflict');
+    const { group, partition } = this.#name;
+    const path = `${jobPath(this.#name)}?${query({ group, partition })}`;
+    await this.#place.connection.send({ path, method: 'DELETE', has: 'dlqId', once: true });
   }
 
   get #name(): JobName {

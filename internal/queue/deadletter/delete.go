@@ -8,7 +8,7 @@ import (
 	"queend/internal/store"
 )
 
-// DeleteDeadLetter removes one dead letter and reports whether it existed.
+// DeleteDeadLetter removes one dead letter and reports whether it existed. It may run within a commit batch.
 func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bool, error) {
 	var lsn queend.LSN
 	found := false

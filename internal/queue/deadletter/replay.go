@@ -65,7 +65,8 @@ type replay struct {
 // ReplayByID pushes a dead letter with the transaction id "dlq:<id>" and removes it. producer is
 // the subject of the caller's token.
 //
-// After a *Refusal (CodeNotFound, CodeMaintenance, or that of a push) the dead letter stays.
+// After a *Refusal (CodeNotFound, CodeMaintenance, or that of a push) the dead letter stays. It may run within a
+// commit batch.
 func (svc *Service) ReplayByID(ctx context.Context, tenant, id queend.ID, to ReplayTarget, producer *string) (Replayed, error) {
 	r := svc.replayOf(tenant, id, producer)
 	r.to = to
@@ -128,6 +129,10 @@ func (r *replay) run(ctx context.Context) error {
 		step, stored, refused = r.plan()
 		return refused != nil || step == replayDone
 	}, func() error {
+		waitsForNothing := step == replayPrepare && len(stored) <= engine.BatchPayloadBytes
+		if err := engine.MayWait(ctx); err != nil && !waitsForNothing {
+			return err
+		}
 		if step == replayPrepare {
 			return r.prepare(ctx, stored)
 		}
