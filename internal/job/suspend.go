@@ -190,14 +190,15 @@ func (r *reader) cancelHeld(held *heldJob, isReplaced bool) {
 }
 
 // hurry commits the end of the sleeps and timeouts of a suspended job, and wakes it (W8).
-func (r *reader) hurry(v *status) {
+func (r *reader) hurry(v *status) error {
 	run, found := r.runOf(v)
-	if !found {
-		return
+	if err := engine.MayWait(r.ctx); err != nil || !found { // the firing that follows may have to
+		return err
 	}
 	rec := r.svc.engine.Begin()
 	run.Hurried = rec.Timestamp
 	rec.Add(&state.RunSet{Run: run})
 	r.wake(rec, &run)
 	r.svc.engine.Commit(rec)
+	return nil
 }
