@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { BOOLEAN, check, checkCount, checkOptions, NAME, SIGNAL } from './check.js';
 import { type Connection, query } from './connection.js';
-import { NotCompleted } from './errors.js';
+import { NotCompleted, Refused } from './errors.js';
 import { readJournal } from './journal.js';
 import { exact } from './json.js';
 import { type JobName, jobPath, type Results } from './results.js';
