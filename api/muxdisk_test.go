@@ -45,7 +45,8 @@ func TestAPowerCutLosesNoCallThatWasAnswered(t *testing.T) {
 			return got
 		}
 		const job = "/jobs/q/j"
-		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1,"preset":"jobs"}]}`, job, `"waiting"`)
+		f("POST", "/push", `{"items":[{"queue":"q","transactionId":"j","payload":1,"preset":"jobs"}]}`,
+			job, `"waiting"`)
 		popped := f("GET", "/pop/queue/q", "", job, `"running"`)
 		var lease struct{ LeaseID, PartitionID string }
 		assert.NilError(t, json.Unmarshal([]byte(popped.body), &lease))

@@ -34,7 +34,10 @@ func (b *Broker) tasks() []engine.Task {
 		{Kind: engine.TaskFlush, Every: time.Second, Wake: st.Flusher.Signal, Run: st.Flusher.RunIfDue},
 		{Kind: engine.TaskSweep, Every: time.Second,
 			Run: steps(b.KV.Sweep, b.Streams.Sweep, b.Admin.ForgetEndedPauses, b.Producer.DropExpiredKeys)},
-		{Kind: engine.TaskRuns, Every: time.Second, Wake: b.Jobs.Endings.Signal, Run: steps(b.endRuns(engine.TaskRuns))},
+		{
+			Kind: engine.TaskRuns, Every: time.Second, Wake: b.Jobs.Endings.Signal,
+			Run: steps(b.endRuns(engine.TaskRuns)),
+		},
 		{Kind: engine.TaskSweep, Every: time.Second, Run: steps(b.Jobs.Sweep)},
 		// After a long stop, retention would remove the outcomes of children before their parents have learnt them.
 		{Kind: engine.TaskRetention, Every: retention, Run: steps(b.endRuns(engine.TaskRetention), b.retention.Run)},

@@ -29,7 +29,7 @@ type takenJob struct {
 func (s *testBroker) takeJob(queue string) *takenJob {
 	s.Helper()
 	var popped struct{ Messages []*takenJob }
-	query := url.Values{"wait": {"true"}, "timeout": {"20000"}}
+	query := url.Values{"wait": {"true"}, "timeout": {"20000"}, "batch": {"1"}}
 	assert.NilError(s, s.client().Get(s.Context(), "/api/v1/pop/queue/"+queue, query, &popped))
 	assert.Equal(s, len(popped.Messages), 1)
 	popped.Messages[0].s = s

@@ -220,7 +220,9 @@ func (x *runEnder) removeOrphanedTimer(run *state.Run) {
 	if !run.Scheduled {
 		return
 	}
-	if t, pending := x.State.Timers.Get(run.TimerKey()); pending && (t.Wakes || run.HasParent()) {
+	t, pending := x.State.Timers.Get(run.TimerKey())
+	endsWithQueue := t.Wakes || run.HasParent()
+	if pending && endsWithQueue {
 		x.rec.Add(&state.TimerGone{Key: t.Key})
 	}
 }
@@ -241,9 +243,9 @@ func (x *runEnder) report(child *state.Run, v *status, parent *state.Run) {
 	}
 	plain, decrypted := keys.Decrypt(stored)
 	hasRoom := to.Journal.ChildBytes+sizeOf(to.reports)+int64(len(plain)) <= journal.MaxChildBytes
-	switch {
+	switch lacksKey := !decrypted && encryption.IsMarked(stored); {
 	case len(plain) == 0:
-	case !hasRoom || !decrypted && encryption.IsMarked(stored):
+	case !hasRoom || lacksKey:
 		entry.Omitted = true
 	case v.State == Completed:
 		entry.Value = string(plain)
@@ -269,7 +271,8 @@ func (x *runEnder) commit() error {
 			}
 		}
 		// Nothing leads to the run of a cancelled timer, even while its children keep it in memory.
-		isOutOfReach := run.isGone || run.Scheduled && run.passesCancel
+		isCancelledTimer := run.Scheduled && run.passesCancel
+		isOutOfReach := run.isGone || isCancelledTimer
 		if q := x.State.Queues[run.QueueID]; q != nil && isOutOfReach && run.HasJournal() {
 			outcome.For(e, x.rec, outcome.AllGroups(q)).KeepRun(&run.Run)
 		}

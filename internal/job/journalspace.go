@@ -12,8 +12,8 @@ import (
 	"queend/internal/store"
 )
 
-// A partition of journals is removed when it has none of a run in memory, and the retention of the others is over. A few
-// jobs that sleep for long would keep all the rest on the disk, so their journals are moved out of it first.
+// A partition of journals is removed when it has none of a run in memory, and the retention of the others is over. A
+// few jobs that sleep for long would keep all the rest on the disk, so their journals are moved out of it first.
 
 // minJournalWaste is how many unused bytes a partition may have without being compacted.
 const minJournalWaste = 64 << 10

@@ -101,8 +101,8 @@ func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step st
 		v, err = r.lookUpOwned(&ref)
 		mayRetry := v.State == Suspended || v.State == Retrying || !v.DeadLetter.IsZero()
 		if err == nil && r.Ready && !mayRetry {
-			err = conflict("the job is %s; only one that is suspended, retrying or a dead letter can be retried from a step",
-				v.State)
+			const text = "the job is %s; only one that is suspended, retrying or a dead letter can go back to a step"
+			err = conflict(text, v.State)
 		}
 		run, _ = r.runOf(&v)
 		return run, err

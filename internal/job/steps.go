@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 
 	"queend/internal/job/journal"
@@ -45,12 +46,12 @@ func (svc *Service) Record(ctx context.Context, held Report, step *Step) (cancel
 }
 
 func (s *Step) check() error {
-	switch {
+	switch delay := *cmp.Or(s.DelayMS, new(int64)); {
 	case s.Name == "":
 		return badRequest("name is required")
 	case s.Sequence < 1:
 		return badRequest("sequence must be at least 1")
-	case s.DelayMS != nil && (*s.DelayMS < 0 || *s.DelayMS > MaxDelayMS):
+	case delay < 0 || delay > MaxDelayMS:
 		return badRequest("delayMs must be between 0 and %d", MaxDelayMS)
 	}
 	return s.Check()

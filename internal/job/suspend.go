@@ -34,8 +34,8 @@ const suspensionBytes = 1 << 10
 // Suspend ends the delivery of a running job, and returns its new state. The job is named as for its progress.
 func (svc *Service) Suspend(ctx context.Context, held Report, s Suspension) (now State, err error) {
 	for _, count := range [...]*int64{s.Events, s.ChildrenEnded} {
-		if count != nil && (*count < 0 || *count == math.MaxInt64) {
-			return "", badRequest("events and childrenEnded must be counts, not %d", *count)
+		if n := *cmp.Or(count, new(int64)); n < 0 || n == math.MaxInt64 {
+			return "", badRequest("events and childrenEnded must be counts, not %d", n)
 		}
 	}
 	release, err := svc.engine.Admission.AdmitDraining(ctx, suspensionBytes)

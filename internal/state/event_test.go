@@ -171,7 +171,8 @@ func format7Events() []Event {
 			RunKey: RunKey{Queue: "q", ID: queend.ID{161}}, QueueID: 1, Group: 3, At: Address{2, 162}, Home: "a/~",
 			TxnID: "t", Journal: Journal{Address{4, 163}, 164, 165, 166, 167, 168},
 			Written: 169, Generation: 170, Events: 171, Children: 172, ChildrenEnded: 173, WakeEvents: 174,
-			WakeEnded: 175, Hurried: 176, Parent: Parent{"p", queend.ID{177}, 178, 179}, Scheduled: true, Cancelled: true,
+			WakeEnded: 175, Hurried: 176, Parent: Parent{"p", queend.ID{177}, 178, 179},
+			Scheduled: true, Cancelled: true,
 		}},
 		&RunSet{Run{
 			RunKey: RunKey{Queue: "q", ID: queend.ID{180}}, Home: DefaultPartition, TxnID: queend.ID{180}.String(),

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"strings"
@@ -31,7 +32,7 @@ func newRunIndex() runIndex {
 	return runIndex{
 		placed: newTree(func(a, b placedRun) bool { return a.at.Compare(b.at) < 0 }),
 		children: newTree(func(a, b childRun) bool {
-			return cmp.Or(strings.Compare(string(a.parent[:]), string(b.parent[:])), cmp.Compare(a.number, b.number)) < 0
+			return cmp.Or(bytes.Compare(a.parent[:], b.parent[:]), cmp.Compare(a.number, b.number)) < 0
 		}),
 		used: map[queend.PartitionID]int64{},
 	}

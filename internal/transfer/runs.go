@@ -13,8 +13,8 @@ import (
 )
 
 // The journal of an unfinished message is in the line of that message, so that no worker gets it without. The other
-// jobs with steps have lines of their own, which follow the outcomes. Children are linked to their parents at the end of
-// an import, when all of them are there.
+// jobs with steps have lines of their own, which follow the outcomes. Children are linked to their parents at the end
+// of an import, when all of them are there.
 
 // runHead is what this program must know of an exported run. It passes the rest on unread.
 type runHead struct {
@@ -171,7 +171,8 @@ func (m *importer) postRuns(body map[string]any) error {
 // linkChildren makes the imported parents wait for their children.
 func (m *importer) linkChildren() error {
 	byQueue := map[string][]childLink{}
-	for _, name := range slices.SortedFunc(maps.Keys(m.awaited), func(a, b jobName) int { return cmp.Compare(a.id, b.id) }) {
+	byID := func(a, b jobName) int { return cmp.Compare(a.id, b.id) }
+	for _, name := range slices.SortedFunc(maps.Keys(m.awaited), byID) {
 		byQueue[name.queue] = append(byQueue[name.queue], m.awaited[name]...)
 	}
 	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {

@@ -157,7 +157,9 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 		return nil, httpx.ErrResponded
 	}
 	found, err := r.Broker.Admin.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
-	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Journals, found.Pauses, int64(found.More)}
+	out := &completions{
+		[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Journals, found.Pauses, int64(found.More),
+	}
 	for _, note := range found.Cancelled {
 		out.Cancelled = append(out.Cancelled, groupRange{note.Group, int64(note.At.Offset), int64(note.At.Offset)})
 	}

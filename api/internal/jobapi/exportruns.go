@@ -162,7 +162,8 @@ func (t *runTimer) check() error {
 		return err
 	}
 	headers, err := s.Value()
-	if err = cmp.Or(err, s.End()); err == nil {
+	err = cmp.Or(err, s.End())
+	if err == nil {
 		err = httpx.CheckHeaders(headers)
 	}
 	if err != nil {

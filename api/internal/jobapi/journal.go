@@ -30,8 +30,8 @@ func getJournal(ctx context.Context, r *httpx.Request) (*wire.Journal, error) {
 		Entries: make([]wire.JournalEntry, len(page.Entries)), Earlier: page.Earlier, Now: wire.Instant(page.Now),
 		Length: run.Journal.Length, Written: run.Written, Generation: run.Generation, Events: run.Events,
 		ChildrenEnded: run.ChildrenEnded,
-		Parent:        wire.JobName{Queue: page.ParentQueue, Partition: page.Parent.Partition, ID: string(page.Parent.ID)},
 	}
+	out.Parent = wire.JobName{Queue: page.ParentQueue, Partition: page.Parent.Partition, ID: string(page.Parent.ID)}
 	for i := range page.Entries {
 		out.Entries[i] = entryOf(&page.Entries[i])
 	}

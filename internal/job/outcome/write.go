@@ -57,7 +57,9 @@ func (w Writer) rangeContent(kind Kind) string {
 	switch {
 	case kind == Restored:
 		return contents[Restored]
-	case kind == Completed, kind == Suspended, isUnseen && w.version() == format7Entry: // an older member would not look there
+	case kind == Completed, kind == Suspended:
+		return usualRanges
+	case isUnseen && w.version() == format7Entry: // an older member would not look there
 		return usualRanges
 	}
 	return unusualRanges
