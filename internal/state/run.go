@@ -28,7 +28,7 @@ type Run struct {
 	RunKey
 	QueueID queend.QueueID `dump:"queueId"`
 	Group   queend.GroupID `dump:"group,omitzero"` // whose worker has written to the journal
-	At      Address        `dump:"at"`             // of its last message; zero before the first; NoOffset after an import
+	At      Address        `dump:"at"`             // of its last message, or zero; NoOffset after an import
 	Home    string         `dump:"home"`           // see JobHome
 	TxnID   string         `dump:"transactionId"`  // of its message or timer
 

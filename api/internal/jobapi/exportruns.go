@@ -20,9 +20,9 @@ import (
 	"queend/internal/timer"
 )
 
-// Run is a job with a journal, as an export has it. Values and payloads are texts with their JSON, so that they stay
-// byte for byte, and no depth of theirs is too much for the line around them.
-type Run struct {
+// exportedRun is a job with a journal, as an export has it. Values and payloads are texts with their JSON, so that
+// they stay byte for byte, and no depth of theirs is too much for the line around them.
+type exportedRun struct {
 	ID        uuid       `json:"id"`
 	Partition string     `json:"partition"`
 	TxnID     string     `json:"transactionId"`
@@ -39,7 +39,7 @@ type Run struct {
 
 	DeadLetter uuid      `json:"deadLetterId,omitzero"`
 	Timer      *runTimer `json:"timer,omitempty"`
-	Message    place     `json:"message,omitzero" schema:"any"` // that Timer stands for
+	Message    place     `json:"message,omitzero"` // that Timer stands for
 }
 
 type uuid queend.ID
@@ -77,8 +77,8 @@ type link struct {
 	ID        uuid   `json:"id"`
 }
 
-func runOf(x *job.ExportedRun) Run {
-	out := Run{
+func runOf(x *job.ExportedRun) exportedRun {
+	out := exportedRun{
 		ID: uuid(x.RunID), Partition: x.Partition, TxnID: string(x.ID), Group: x.Group, Written: x.Written,
 		Generation: x.Generation, Events: x.Events, Children: x.Children, ChildrenEnded: x.ChildrenEnded,
 		Confidential: x.Confidential, DeadLetter: uuid(x.DeadLetter),
@@ -101,12 +101,12 @@ func runOf(x *job.ExportedRun) Run {
 	return out
 }
 
-// ImportedRun is a member of a body that has a Run.
+// ImportedRun is a member of a body that has an exported run.
 type ImportedRun job.ExportedRun
 
 // Decode implements httpx.Decoder.
 func (x *ImportedRun) Decode(f httpx.Field) error {
-	var in Run
+	var in exportedRun
 	err := json.Unmarshal(f.Value.Raw, &in)
 	if err == nil {
 		err = x.take(&in)
@@ -117,7 +117,7 @@ func (x *ImportedRun) Decode(f httpx.Field) error {
 	return nil
 }
 
-func (x *ImportedRun) take(in *Run) error {
+func (x *ImportedRun) take(in *exportedRun) error {
 	*x = ImportedRun{
 		Ref: job.Ref{Partition: in.Partition, ID: []byte(in.TxnID)}, RunID: queend.ID(in.ID), Group: in.Group,
 		Written: in.Written, Generation: in.Generation, Events: in.Events, Children: in.Children,
@@ -198,7 +198,7 @@ type runsRequest struct {
 }
 
 type runPage struct {
-	Runs []Run   `json:"runs" schema:"any"`
+	Runs []any   `json:"runs"`
 	Next *string `json:"next"` // null at the end
 }
 
@@ -209,7 +209,7 @@ func exportRuns(ctx context.Context, r *httpx.Request, body *runsRequest) (_ *ru
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	scope, page := job.Scope{Tenant: r.Tenant, Queue: body.Queue}, &runPage{Runs: []Run{}}
+	scope, page := job.Scope{Tenant: r.Tenant, Queue: body.Queue}, &runPage{Runs: []any{}}
 	var runs []job.ExportedRun
 	var next string
 	if body.Offset != nil {
