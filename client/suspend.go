@@ -138,7 +138,8 @@ func (b *branch) suspend(w wake) error {
 // endsSuspended reports whether a branch whose function has returned err waits. Any error may be the result of an
 // ignored [ErrSuspended], so only that of a step fails the branch instead.
 func (b *branch) endsSuspended(err error) bool {
-	return b.wake != nil && !slices.ContainsFunc(b.failures, func(failure error) bool { return errors.Is(err, failure) })
+	isCause := func(failure error) bool { return errors.Is(err, failure) }
+	return b.wake != nil && !slices.ContainsFunc(b.failures, isCause)
 }
 
 // Concurrently calls functions that have steps, each in a goroutine, and waits until all have returned. One that is
@@ -149,6 +150,9 @@ func (b *branch) endsSuspended(err error) bool {
 // [ErrSuspended], and the job wakes as soon as any of them can go on.
 func Concurrently(ctx context.Context, functions ...func(ctx context.Context) error) error {
 	b, err := branchOf(ctx)
+	if err == nil {
+		err = b.refusalIn(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -191,8 +195,8 @@ func (b *branch) join(branches []*branch, errs []error) error {
 	return err
 }
 
-// mayComplete says why a handler with the context ctx must not complete its job, if there is a reason.
-func (p *replay) mayComplete(ctx context.Context) error {
+// refusalIn is the refusal of the branch of ctx, for a caller that does not hold the lock.
+func (p *replay) refusalIn(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.branchIn(ctx).refusal()
