@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import _runtime, _wire
+from .errors import Conflict
 
 # When a call of the handler has ended: a time, and an index in the journal.
 Moment = tuple[str, int]
@@ -70,7 +71,10 @@ async def read(get: Callable[[str | None], _runtime.Work[_wire.Journal]]) -> _wi
     """Returns all pages as one. get returns the page for a value of the parameter earlier."""
     pages = [await get(None)]
     while earlier := pages[-1].get("earlier"):
-        pages.append(await get(earlier))
+        try:
+            pages.append(await get(earlier))
+        except Conflict:  # the broker has moved the journal meanwhile
+            pages = [await get(None)]
     pages[0]["entries"] = [entry for page in reversed(pages) for entry in page["entries"]]
     return pages[0]
 

@@ -386,7 +386,7 @@ class Workflow:
 
         def get(earlier: str | None) -> _runtime.Work[_wire.Journal]:
             request = Request(self._path + route("journal", earlier=earlier, **query), "entries")
-            return self._request(request, "the journal cannot be read")
+            return self._request(request, "the journal cannot be read", proves_loss=earlier is None)
 
         return await _journal.read(get)
 
@@ -480,8 +480,8 @@ class Workflow:
         delivery.lease.release(delivery)
         return None
 
-    def _request(self, request: Request, problem: str) -> _runtime.Work[Any]:
-        return self._host.request(_send(self._delivery, request, problem))
+    def _request(self, request: Request, problem: str, proves_loss: bool = True) -> _runtime.Work[Any]:
+        return self._host.request(_send(self._delivery, request, problem, proves_loss))
 
     def _unanswered(self) -> list[_Call]:
         calls = [*self._open, *(write.call for write in self._writes), *(call for _, call in self._ended)]
@@ -501,8 +501,11 @@ class Workflow:
             return self._failure
 
 
-async def _send(delivery: Delivery, request: Request, problem: str) -> Any:
-    """Repeats a request for as long as the job should run. It raises only DeadLetter and Stopped."""
+async def _send(delivery: Delivery, request: Request, problem: str, proves_loss: bool) -> Any:
+    """Repeats a request for as long as the job should run, and raises DeadLetter or Stopped.
+
+    Without proves_loss, a Conflict does not mean that the lease is lost, and is raised as it is.
+    """
     lease = delivery.lease
     while True:
         try:
@@ -516,6 +519,8 @@ async def _send(delivery: Delivery, request: Request, problem: str) -> Any:
             if status in (400, 413):
                 raise DeadLetter(f"{problem}: {last}") from None
             if status == 409:
+                if not proves_loss:
+                    raise
                 delivery.needs_ack = False
                 if not delivery.ending:
                     raise delivery.lose(str(error)) from error

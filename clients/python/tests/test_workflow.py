@@ -418,6 +418,26 @@ def test_a_journal_of_many_pages_is_replayed_whole(jobs, proxy, work, kind):
     assert any("earlier=" in path for path in pages)
 
 
+def test_a_read_begins_again_if_the_journal_is_moved_between_two_pages(jobs, proxy, work, kind, caplog):
+    async def handle(job):
+        for i in range(20):
+            await job.step(str(i), lambda _: "x" * 250_000)
+        await job.sleep("rest", HOUR)
+        return job.attempt
+
+    refusals = []
+    proxy.serve = lambda path, body, forward: refusals.pop() if "earlier=" in path and refusals else forward()
+    moving = queend.Client(proxy.url).jobs("jobs")
+    work(moving.worker(kind(handle)))
+    job = jobs.push(1)
+    reaches(job, "suspended")
+    refusals.append(refusal(409))
+    job.retry()
+    assert (job.result(20), refusals, caplog.messages) == (1, [], [])
+    refusals.append(refusal(409))
+    assert (len(moving.job(job.id).journal()), refusals) == (21, [])
+
+
 def test_impossible_arguments_are_refused_before_anything_is_recorded(jobs, work):
     def handle(job):
         for call in (

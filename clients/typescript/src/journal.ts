@@ -3,18 +3,27 @@
 // The broker's times all have the same length and zone, so they are compared as strings.
 
 import { query } from './connection.js';
+import { Refused } from './errors.js';
 import type { JournalEntry, JournalPage } from './wire.js';
 
-/** Returns the entries from the index `from` on as one page. get sends the request for a path. */
+/**
+ * Returns the entries from the index `from` on as one page. get sends the request for a path. A page after the first
+ * gets 409 if the broker has moved the journal meanwhile, and the read then begins again.
+ */
 export async function readJournal(
   path: string,
   parameters: { partition?: string; group?: string; leaseId?: string; from?: number },
-  get: (path: string) => Promise<JournalPage>,
+  get: (path: string, isFirst: boolean) => Promise<JournalPage>,
 ): Promise<JournalPage> {
-  const read = (earlier?: string) => get(`${path}/journal?${query({ ...parameters, earlier })}`);
+  const read = (earlier?: string) => get(`${path}/journal?${query({ ...parameters, earlier })}`, !earlier);
   const newest = await read();
   const pages = [newest];
-  for (let page = newest; page.earlier;) pages.push((page = await read(page.earlier)));
+  try {
+    for (let page = newest; page.earlier;) pages.push((page = await read(page.earlier)));
+  } catch (error) {
+    if (error instanceof Refused && error.status === 409) return readJournal(path, parameters, get);
+    throw error;
+  }
   return { ...newest, entries: pages.reverse().flatMap(({ entries }) => entries) };
 }
 

@@ -370,7 +370,9 @@ export class Workflow {
   async #read(): Promise<JournalPage> {
     const journal = (this.#journal ??= new Journal());
     const { leaseId, partition } = this.#job.message;
-    const get = (path: string) => this.#send<JournalPage>({ path, has: 'entries' }, 'the journal cannot be read');
+    const get = (path: string, isFirst: boolean) => {
+      return this.#send<JournalPage>({ path, has: 'entries' }, 'the journal cannot be read', isFirst);
+    };
     const page = await readJournal(this.#path, { leaseId, partition, from: journal.length }, get);
     journal.add(page);
     return page;
@@ -458,8 +460,11 @@ export class Workflow {
     return wake;
   }
 
-  /** Repeats a request for as long as the job should run. It throws only DeadLetter and Stopped. */
-  async #send<T>({ path, body, has }: Request, problem: string): Promise<T> {
+  /**
+   * Repeats a request for as long as the job should run, and throws DeadLetter or Stopped. Without provesLoss, a 409
+   * does not mean that the lease is lost, and is thrown as it is.
+   */
+  async #send<T>({ path, body, has }: Request, problem: string, provesLoss = true): Promise<T> {
     const job = this.#job;
     const { lease } = job;
     for (;;) {
@@ -470,6 +475,7 @@ export class Workflow {
         const status = cause instanceof Refused ? cause.status : undefined;
         if (status === 400 || status === 413) throw new DeadLetter(`${problem}: ${messageOf(cause)}`, { cause });
         if (status === 409) {
+          if (!provesLoss) throw cause;
           job.isFenced = true;
           lease.lose([job], cause);
           throw job.stopped ?? new Stopped('lost', { cause });

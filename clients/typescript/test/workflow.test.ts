@@ -401,6 +401,22 @@ test('a journal of many pages is replayed whole', async (t) => {
   assert.ok(paths.length > 1, 'the journal has only one page');
 });
 
+test('a read begins again if the journal is moved between two pages', async (t) => {
+  const rig = await run(t, async (job) => {
+    for (let i = 0; i < 20; i++) await job.step(`${i}`, () => 'x'.repeat(250_000));
+    await job.sleep('rest', HOUR);
+    return job.attempt;
+  });
+  const handle = await rig.queue.push(1);
+  await reaches(handle, 'suspended');
+  let refusals = 1;
+  rig.intercept = (path, _, response) => path.includes('earlier=') && refusals-- > 0 && refuse(response, 409, 'conflict');
+  await handle.retry();
+  assert.deepEqual([await handle.result(), refusals <= 0, rig.errors], [1, true, []]);
+  refusals = 1;
+  assert.equal((await handle.journal()).length, 21);
+});
+
 test('impossible arguments are refused before anything is recorded', async (t) => {
   const { queue } = await run(t, (job) => Promise.all([
     job.step('', () => 1),
