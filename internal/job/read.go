@@ -211,14 +211,18 @@ func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
 	}
 	r := svc.newReader(ctx, q.Scope)
 	defer r.release()
+	page := valuePage{jobs: make([]Job, 0, len(q.Jobs))}
 	if q.WaitMS > 0 {
-		if err := r.await(q.Jobs, q.WaitMS, q.Gone); err != nil {
+		var ended *valuePage
+		if len(q.Jobs) == 1 && !q.Payloads && !q.History { // the look-up that ends its wait is the response
+			ended = &page
+		}
+		if err := r.await(q.Jobs, q.WaitMS, q.Gone, ended); err != nil {
 			return nil, err
 		}
 	}
 	r.payloads = q.Payloads
-	page := valuePage{jobs: make([]Job, 0, len(q.Jobs))}
-	for i := range q.Jobs {
+	for i := len(page.jobs); i < len(q.Jobs); i++ {
 		var v status
 		err := r.planJob(&q.Jobs[i], func() (err error) {
 			v, err = r.lookUp(&q.Jobs[i])

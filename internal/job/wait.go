@@ -158,8 +158,9 @@ func (all *watches) TimerChanged(key state.Key) {
 	}
 }
 
-// await returns when all jobs are final or unknown, after a time (J3), or when gone is closed.
-func (r *reader) await(refs []Ref, waitMS int64, gone <-chan struct{}) error {
+// await returns when all jobs are final or unknown, after a time (J3), or when gone is closed. It adds the final
+// ones to ended in the order of their ends, unless that is nil.
+func (r *reader) await(refs []Ref, waitMS int64, gone <-chan struct{}, ended *valuePage) error {
 	svc := r.svc
 	var waiter *delivery.Waiter
 	svc.engine.Locked(func() { waiter = svc.delivery.NewWaiter(svc.engine.Now() + waitMS*state.Millisecond) })
@@ -175,7 +176,7 @@ func (r *reader) await(refs []Ref, waitMS int64, gone <-chan struct{}) error {
 	})
 	for stale, alarm := open, int64(0); ; {
 		for _, w := range stale {
-			if err := r.renew(w); err != nil {
+			if err := r.renew(w, ended); err != nil {
 				return err
 			}
 		}
@@ -206,10 +207,11 @@ func (r *reader) await(refs []Ref, waitMS int64, gone <-chan struct{}) error {
 
 // renew looks up the job of a watch, and adds the watch in the same hold of the lock, so that it misses no change. A
 // watch that has ended loses its ref.
-func (r *reader) renew(w *watch) error {
+func (r *reader) renew(w *watch, ended *valuePage) error {
 	defer r.release()
-	err := r.planJob(w.ref, func() error {
-		v, err := r.lookUp(w.ref)
+	var v status
+	err := r.planJob(w.ref, func() (err error) {
+		v, err = r.lookUp(w.ref)
 		switch {
 		case err != nil || !r.Ready:
 		case v.State.Final():
@@ -222,6 +224,9 @@ func (r *reader) renew(w *watch) error {
 	if engine.IsNotFound(err) { // the look-up after the wait says so
 		w.ref = nil
 		return nil
+	}
+	if err == nil && w.ref == nil && ended != nil {
+		return ended.add(r, &v)
 	}
 	return err
 }

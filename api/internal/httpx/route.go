@@ -1,7 +1,6 @@
 package httpx
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -108,10 +107,12 @@ const (
 type Params string
 
 func (p Params) has(name string) bool {
-	return slices.ContainsFunc(strings.Fields(string(p)), func(field string) bool {
-		declared, _, _ := strings.Cut(field, ":")
-		return declared == name
-	})
+	for field := range strings.FieldsSeq(string(p)) {
+		if declared, _, _ := strings.Cut(field, ":"); declared == name {
+			return true
+		}
+	}
+	return false
 }
 
 // TraitsFunc describes a request to the dispatcher of a cluster member. A route needs one if it has a timeout
