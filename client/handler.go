@@ -86,6 +86,7 @@ func (hand *inHand) timeOut(done <-chan error, after time.Duration) error {
 
 // invoke sends the outcome of a handler to done, however that ends.
 func (hand *inHand) invoke(handle Handler, done chan<- error) {
+	growStack(0)
 	err := errGoexit
 	defer func() {
 		if value := recover(); value != nil {
@@ -97,6 +98,15 @@ func (hand *inHand) invoke(handle Handler, done chan<- error) {
 	if step := hand.unsettled.Load(); err == nil && step != nil {
 		err = *step
 	}
+}
+
+// growStack gives a new goroutine the stack that decoding a payload needs. Growing it in the middle of that copies many
+// frames, which takes a fifth of the CPU time of a worker with short jobs.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [4 << 10]byte
+	return frame[i]
 }
 
 var errGoexit = errors.New("the handler has ended its goroutine")
