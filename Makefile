@@ -1,7 +1,7 @@
 # To get started, use `make run` and `make test`. `make help` lists all targets.
 
 GO       ?= go
-GOLANGCI ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 # Only the race detector needs a C compiler. Turning cgo off everywhere else also lets all
 # other targets share their entries in the build cache.
