@@ -273,14 +273,12 @@ test-long: deps $(addprefix suite-,race portable offload console packaging tools
   cluster-faults cluster-sim cluster-mutants crash model) fuzz
 
 # By default, a worker spends up to a minute on shrinking each input that reaches new code.
-# Go before 1.27 sometimes reports the end of FUZZTIME as a failure, with only that line and without an input.
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)
 	@set -e; for file in $$(grep -rl --include='*_test.go' '^func Fuzz' . | sort); do \
 	  for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
 	    echo "== $$file $$target"; \
 	    output=$$($(GO) test -C $$(dirname $$file) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) \
-	      -fuzzminimizetime 20x -parallel 2 2>&1) || echo "$$output" | grep -qx '    context deadline exceeded' || \
-	      { echo "$$output"; exit 1; }; \
+	      -fuzzminimizetime 20x -parallel 2 2>&1) || { echo "$$output"; exit 1; }; \
 	    echo "$$output" | grep '^fuzz: elapsed' | tail -1; \
 	  done; done
 

@@ -168,7 +168,7 @@ func TestFramesMayArriveWithTheUpgradeAndInPieces(t *testing.T) {
 		assert.NilError(t, err)
 		c := muxConn{m, t}
 		c.expect(1, 201, `"a"`)
-		for _, piece := range strings.Split(second[3:], "") {
+		for piece := range strings.SplitSeq(second[3:], "") {
 			c.send(piece)
 		}
 		c.expect(2, 201, `"b"`)

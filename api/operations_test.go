@@ -57,7 +57,7 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 	for _, m := range pathParameter.FindAllStringSubmatch(r.Pattern, -1) {
 		parameters = append(parameters, map[string]any{"name": m[1], "in": "path", "required": true, "schema": map[string]any{"type": "string"}})
 	}
-	for _, field := range strings.Fields(string(r.Params)) {
+	for field := range strings.FieldsSeq(string(r.Params)) {
 		name, kind, _ := strings.Cut(field, ":")
 		schema := map[string]any{"type": cmp.Or(kind, "string")}
 		if kind == "time" {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,10 +20,8 @@ func (h *testServer) scraped() []string {
 
 func hasLine(t *testing.T, lines []string, want string) {
 	t.Helper()
-	for _, line := range lines {
-		if line == want {
-			return
-		}
+	if slices.Contains(lines, want) {
+		return
 	}
 	t.Errorf("no line %s", want)
 }

@@ -172,12 +172,12 @@ func TestAnUnusableResultIsLeftOutAndReported(t *testing.T) {
 					return SetResult(ctx, results[m.TransactionID])
 				})
 			}()
-			for _, id := range strings.Fields("a f g h") {
+			for id := range strings.FieldsSeq("a f g h") {
 				want, err := json.Marshal(results[id])
 				r.ok(err)
 				r.equal(r.ends(jobRef(id), JobCompleted, string(want)).Attempts, int64(1))
 			}
-			for _, id := range strings.Fields("b c d e") {
+			for id := range strings.FieldsSeq("b c d e") {
 				r.ends(jobRef(id), JobCompleted, "")
 			}
 			stop()

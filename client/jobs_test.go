@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -15,9 +16,7 @@ import (
 func (r *rig) pushJobs(options map[string]any, ids ...string) {
 	r.Helper()
 	all := map[string]any{"delivery": "parallel", "retryLimit": 0}
-	for name, value := range options {
-		all[name] = value
-	}
+	maps.Copy(all, options)
 	r.configure("q", all)
 	var items []Item
 	for _, id := range ids {

@@ -34,7 +34,7 @@ func checkLicenses(t *testing.T, texts string, info *buildinfo.BuildInfo) {
 func licensesOfSample(t *testing.T, system string, files map[string]string) (string, error) {
 	t.Helper()
 	all := map[string]string{
-		"go.mod":          "module sample\ngo 1.26\nrequire library v1.0.0\nreplace library => ./library\n",
+		"go.mod":          "module sample\ngo 1.27\nrequire library v1.0.0\nreplace library => ./library\n",
 		"main.go":         "package main\nimport _ \"library/used/deep\"\nfunc main() {}\n",
 		"main_windows.go": "package main\nimport _ \"library/windows\"\n",
 

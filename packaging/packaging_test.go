@@ -120,7 +120,7 @@ func TestTheUnitAllowsWhatTheBrokerCalls(t *testing.T) {
 	analyze := have(t, "systemd-analyze")
 	allowed := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^SystemCallFilter=(~?)(.+)$`).FindAllStringSubmatch(read(t, "queend.service"), -1) {
-		for _, set := range strings.Fields(m[2]) {
+		for set := range strings.FieldsSeq(m[2]) {
 			for _, call := range callsOf(t, analyze, set) {
 				allowed[call] = m[1] == ""
 			}

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -49,9 +50,7 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 	push := func(more map[string]any, ids ...string) {
 		for _, id := range ids {
 			item := map[string]any{"queue": "q", "transactionId": id, "payload": json.RawMessage("1")}
-			for name, value := range more {
-				item[name] = value
-			}
+			maps.Copy(item, more)
 			from.post("/api/v1/push", map[string]any{"items": []any{item}})
 		}
 	}

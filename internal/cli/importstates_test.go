@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -32,9 +33,7 @@ func (s jobScript) call(method, path string, query url.Values, body any) (reply 
 func (s jobScript) push(id string, more members) (status any) {
 	s.Helper()
 	item := members{"queue": "q", "transactionId": id, "payload": 1}
-	for name, value := range more {
-		item[name] = value
-	}
+	maps.Copy(item, more)
 	text, err := s.client().Call(s.Context(), http.MethodPost, "/api/v1/push", nil, members{"items": []any{item}})
 	assert.NilError(s, err)
 	var results []members
@@ -54,9 +53,7 @@ func (s jobScript) attempt(status string, ack members) {
 	for _, name := range []string{"transactionId", "partitionId", "leaseId"} {
 		body[name] = m[name]
 	}
-	for name, value := range ack {
-		body[name] = value
-	}
+	maps.Copy(body, ack)
 	s.post("/api/v1/ack", body)
 }
 
@@ -99,7 +96,7 @@ func (s jobScript) describe(group string, ids []string) (all []string) {
 		}
 		all = append(all, fmt.Sprint(job))
 	}
-	for _, state := range strings.Fields("waiting completed failed cancelled skipped done") {
+	for state := range strings.FieldsSeq("waiting completed failed cancelled skipped done") {
 		var listed []string
 		page := s.call(http.MethodGet, "/jobs/q", url.Values{"group": {group}, "state": {state}}, nil)
 		for _, job := range page["jobs"].([]any) {

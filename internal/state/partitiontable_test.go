@@ -148,7 +148,7 @@ func TestRowsAreByGroup(t *testing.T) {
 		if len(groups) != len(model) || !slices.IsSorted(groups) {
 			t.Fatalf("groups %v of %v", groups, model)
 		}
-		for g := queend.GroupID(0); g < 8; g++ {
+		for g := range queend.GroupID(8) {
 			if all.Find(g) != model[g] {
 				t.Fatalf("group %d: %p, want %p", g, all.Find(g), model[g])
 			}

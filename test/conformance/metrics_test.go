@@ -3,6 +3,7 @@ package conformance
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -80,12 +81,7 @@ func TestS9_LabelsAreEscaped(t *testing.T) {
 	e.deadLetter(q, "p", "a")
 	want := `queen_dlq_depth_by_queue{queue="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(q) + `"} 1`
 	e.eventually("the dead letter is counted: "+want, func() bool {
-		for _, line := range e.scrape() {
-			if line == want {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(e.scrape(), want)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"os/exec"
 	"strings"
 	"testing"
@@ -81,9 +82,7 @@ func (s *jobSample) store() {
 func (s *jobSample) push(id string, more object) string {
 	s.c.t.Helper()
 	one := item(s.queue, id)
-	for name, value := range more {
-		one[name] = value
-	}
+	maps.Copy(one, more)
 	if s.ordered {
 		one["partition"] = id
 	}
@@ -159,7 +158,7 @@ func (s *jobSample) checkUnchanged() {
 	s.c.t.Helper()
 	for id, before := range s.seen {
 		now := s.lookUp(id)
-		for _, name := range strings.Fields("id state result progress attempts retryCount error createdAt endedAt") {
+		for name := range strings.FieldsSeq("id state result progress attempts retryCount error createdAt endedAt") {
 			assert.Check(s.c.t, now[name] == before[name],
 				"%s of %s in %s: %v, before %v", name, id, s.queue, now[name], before[name])
 		}

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,9 +21,7 @@ func (c *client) runJob(id, status string, more object) {
 	c.t.Helper()
 	c.push(followed, id)
 	body := c.pop(followed, "batch=1", id)[0].ack(status)
-	for name, value := range more {
-		body[name] = value
-	}
+	maps.Copy(body, more)
 	c.ack(body)
 }
 

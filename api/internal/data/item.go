@@ -42,8 +42,7 @@ func errField(field, problem string) error { return fieldError{"." + field + " "
 
 // errorIn prefixes err with the location of the value in the body.
 func errorIn(where string, err error) error {
-	var field fieldError
-	if errors.As(err, &field) {
+	if _, ok := errors.AsType[fieldError](err); ok {
 		return fmt.Errorf("%s%w", where, err)
 	}
 	return fmt.Errorf("%s: %w", where, err)

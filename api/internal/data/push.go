@@ -127,9 +127,8 @@ func pushTraits(r *httpx.Request) httpx.Traits { return httpx.Traits{Timeout: r.
 // refusePush writes the error response. The rejection of a delayed item gets the body of any other
 // refused push, which is what clients of this route read.
 func refusePush(r *httpx.Request, err error) {
-	var rejected *engine.Rejection
 	r.Refuse(err, "push")
-	if errors.As(err, &rejected) {
+	if rejected, ok := errors.AsType[*engine.Rejection](err); ok {
 		r.WriteJSON(httpx.RejectionStatus(rejected.Code), func(dst []byte) []byte {
 			dst = httpx.AppendString(append(dst, `{"error":`...), rejected.Detail)
 			return append(httpx.AppendText(dst, "code", string(rejected.Code)), '}')

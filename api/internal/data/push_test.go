@@ -48,7 +48,7 @@ func TestCommonItemsDecodeLikeAllOthers(t *testing.T) {
 		}
 		for at := range len(text) {
 			readBothWays(t, []byte(text[:at]))
-			for _, other := range strings.Split(`|{|}|[|]|"|,|:|\|0|e| `, "|") {
+			for other := range strings.SplitSeq(`|{|}|[|]|"|,|:|\|0|e| `, "|") {
 				readBothWays(t, []byte(text[:at]+other+text[at:]))
 				readBothWays(t, []byte(text[:at]+other+text[at+1:]))
 			}

@@ -21,7 +21,7 @@ type OriginList struct {
 // ParseOrigins implements api.ParseOrigins.
 func ParseOrigins(list string) (OriginList, error) {
 	var o OriginList
-	for _, entry := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+	for entry := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 		if entry == "*" {
 			o.all = true
 			continue

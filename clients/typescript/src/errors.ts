@@ -115,7 +115,7 @@ const STOP_MESSAGES = {
 /** How a handler ends its job. */
 export type Outcome = Pick<Ack, 'status' | 'error' | 'delayMs' | 'retryLimit' | 'result'>;
 
-// A program may load both the ESM and the CommonJS build, and instanceof would then miss the classes of the other.
+// A program may load two copies of this package, as with a bundle, and instanceof would then miss the classes of the other.
 const OUTCOME = Symbol.for('queend.outcome');
 
 const DELAY = milliseconds(90 * 86_400_000); // the broker's limit
@@ -188,5 +188,5 @@ export function outcomeOf(thrown: unknown): Outcome {
 
 /** Calls a callback of the application, whose own failure must not disturb a request or a job. */
 export function notify<Arguments extends unknown[]>(callback: (...all: Arguments) => unknown, ...all: Arguments): void {
-  new Promise((resolve) => resolve(callback(...all))).catch((error: unknown) => console.error(describe(error)));
+  Promise.try(callback, ...all).catch((error: unknown) => console.error(describe(error)));
 }

@@ -1,8 +1,5 @@
 // JSON in which no value changes on its way. The built-in functions do the work, and only what they might have
-// changed takes a second pass. That pass finds the digits of a number itself, because JSON.parse shows them to a
-// reviver only from Node.js 21 on.
-
-import { randomUUID } from 'node:crypto';
+// changed takes a second pass.
 
 /** Stands for a decimal that a number would round. Using it as a number, or storing it again, throws. */
 export class InexactNumber {
@@ -24,25 +21,16 @@ export class InexactNumber {
 // Up to 15 digits without an exponent always fit into a number. This finds the end of a number and looks back, which
 // is faster than stopping at every colon and comma. A response is never a bare number, so something follows each.
 const MAY_ROUND = /\d[,}\] \t\r\n](?<=(?:[\d.]{16}|\d[eE][+-]?\d+)[^])/;
-const TOKENS = /\\.|"|-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d+)/g;
-
-/** Begins a string that stands for a number. No payload can guess it. */
-const MARK = randomUUID();
-const MARKED = new RegExp(`"${MARK}(-?\\d+)"`, 'g');
+/** The long numbers themselves, and what looks like one in a string. */
+const LONG_NUMBERS = /(?<=[:,[\s])-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d+)/g;
 
 /** The parsed values that are or contain an InexactNumber. */
 const inexact = new WeakMap<object, InexactNumber>();
 
 /** Like JSON.parse, but an unsafe integer is a bigint, and a decimal that would be rounded is an InexactNumber. */
 export function parse(text: string): unknown {
-  const value: unknown = JSON.parse(text);
-  if (!MAY_ROUND.test(text)) return value;
-  let isInString = false;
-  const marked = text.replace(TOKENS, (token) => {
-    if (token === '"') isInString = !isInString;
-    return isInString || token === '"' || fits(token) ? token : `"${MARK}${token}"`;
-  });
-  return marked.length === text.length ? value : JSON.parse(marked, revive);
+  const rounds = MAY_ROUND.test(text) && text.match(LONG_NUMBERS)?.some((literal) => !fits(literal));
+  return rounds ? JSON.parse(text, revive) : JSON.parse(text);
 }
 
 /** Returns a part of a parsed value, or throws if it contains an InexactNumber. */
@@ -59,7 +47,7 @@ export function stringify(value: unknown): string | undefined {
   } catch {
     // Unless a bigint was the cause, the second pass throws the same error.
   }
-  return JSON.stringify(value, replace).replace(MARKED, '$1');
+  return JSON.stringify(value, replace);
 }
 
 /** JSON.stringify certainly keeps this value as it is. */
@@ -102,9 +90,9 @@ function significantDigits(literal: string): string | undefined {
   return /[1-9](?:\d*[1-9])?/.exec(literal.replace(/\.|[eE].*/g, ''))?.[0];
 }
 
-function revive(this: object, _: string, value: unknown): unknown {
-  if (typeof value === 'string' && value.startsWith(MARK)) {
-    const literal = value.slice(MARK.length);
+function revive(this: object, _: string, value: unknown, context?: { source?: string }): unknown {
+  const literal = context?.source;
+  if (typeof value === 'number' && literal !== undefined && !fits(literal)) {
     const integer = bigintOf(literal);
     if (integer !== undefined) return integer;
     const number = new InexactNumber(literal);
@@ -117,7 +105,7 @@ function revive(this: object, _: string, value: unknown): unknown {
 }
 
 function replace(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  if (typeof value === 'bigint') return `${MARK}${value}`;
+  if (typeof value === 'bigint') return (JSON as { rawJSON(text: string): unknown } & JSON).rawJSON(String(value));
   const loss = lossOf(value, this[key]);
   if (loss) throw new TypeError(`${JSON.stringify(key)} cannot be sent as JSON: ${loss}`);
   return value;

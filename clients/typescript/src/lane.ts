@@ -14,8 +14,8 @@ export class Lane {
   /** Resolves when the caller has a place, which it must leave again. It rejects after ms. */
   async enter(ms: number, signal?: Signal): Promise<void> {
     if (this.free > 0) return void this.free--;
-    let admit!: () => void;
-    const admitted = new Promise<void>((resolve) => this.#waiting.add(admit = resolve));
+    const { promise: admitted, resolve: admit } = Promise.withResolvers<void>();
+    this.#waiting.add(admit);
     try {
       await within(ms, until(admitted, signal));
     } catch (cause) {

@@ -40,7 +40,6 @@ export class Member {
     // The audit trail is for what operators do, and would soon be full of an application's cancels.
     const headers: http.OutgoingHttpHeaders = { 'x-queen-audit': 'false' };
     if (token) headers.authorization = `Bearer ${token}`;
-    // The members are named, because Node.js 20 is slow to extend an object that begins with a spread.
     const { hostname, port, ca } = this.#options;
     const options = { hostname, port, ca, path: this.#api + path, method: verbOf(exchange), headers };
     return { protocol: this.#protocol === https ? 'node:https' : 'node:http', options, body };

@@ -167,8 +167,7 @@ export class Workflow {
   }
 
   restart(data: unknown): Promise<never> {
-    let reject!: (error: unknown) => void;
-    const promise = new Promise<never>((_, rejectPromise) => (reject = rejectPromise));
+    const { promise, reject } = Promise.withResolvers<never>();
     try {
       checkCount(arguments.length, 1);
       check('the payload', data, PAYLOAD);

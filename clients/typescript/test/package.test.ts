@@ -43,8 +43,9 @@ before(() => {
 });
 after(() => rmSync(project, { recursive: true }));
 
-test("the README's example runs under tsx and in a bundle", async (t) => {
+test("the README's example runs in Node.js, under tsx and in a bundle", async (t) => {
   const output = extract('README.md', 'readme.ts');
+  assert.equal(await withBroker(t, 'node', 'readme.ts'), output);
   assert.equal(await withBroker(t, tool('tsx'), 'readme.ts'), output);
   run(tool('esbuild'), ['readme.ts', '--bundle', '--platform=node', '--format=esm', '--outfile=bundle.js', '--log-level=warning']);
   assert.equal(await withBroker(t, 'node', 'bundle.js'), output);
@@ -76,14 +77,14 @@ test('npm pack builds the code in a checkout that has none', () => {
   symlinkSync(resolve('node_modules'), join(checkout, 'node_modules'));
   const [{ files }] = JSON.parse(run('npm', ['pack', '--json', '--silent', checkout])) as [{ files: { path: string }[] }];
   const paths = files.map(({ path }) => path);
-  for (const name of ['esm/index.js', 'esm/index.d.ts', 'cjs/index.js', 'cjs/package.json']) assert.ok(paths.includes(`dist/${name}`), name);
+  for (const name of ['esm/index.js', 'esm/index.d.ts']) assert.ok(paths.includes(`dist/${name}`), name);
 });
 
 test('the example application does all its work', async (t) => {
   copyFileSync('../../examples/shop/shop.ts', join(project, 'shop.ts'));
   checkTypes('shop.ts');
-  const script = `"\${QUEEND_BINARY:-queend}" apply "$1" && "$2" shop.ts`;
-  const output = await withBroker(t, 'sh', '-c', script, 'sh', resolve('../../examples/shop/queues.yaml'), tool('tsx'));
+  const script = `"\${QUEEND_BINARY:-queend}" apply "$1" && node shop.ts`;
+  const output = await withBroker(t, 'sh', '-c', script, 'sh', resolve('../../examples/shop/queues.yaml'));
   const lines = output.trim().split('\n');
   assert.deepEqual(lines.filter((line) => line.startsWith('order 7')), ['order 7 placed', 'order 7 paid', 'order 7 shipped']);
   assert.equal(lines.filter((line) => line.startsWith('mail: order')).length, 6);

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -155,8 +154,8 @@ test('a step that outlasts its lease does not claim the completion by another wo
   assert.deepEqual(seen, ['OutcomeUnknown', 'lost']);
 });
 
-test('a worker obeys the errors of the CommonJS build, and outlasts a failing onError', async (t) => {
-  const { DeadLetter } = createRequire(import.meta.url)('queend');
+test('a worker obeys the errors of another copy of the package, and outlasts a failing onError', async (t) => {
+  const { DeadLetter } = await import('../dist/esm/errors.js?copy');
   const { queend, working } = await start(t);
   t.mock.method(console, 'error', () => {});
   const queue = queend.queue('q');

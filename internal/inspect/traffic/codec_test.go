@@ -37,7 +37,7 @@ func TestAMessageOfTheHistoryIsBounded(t *testing.T) {
 			t.Fatalf("%d bytes of it decode", n)
 		}
 	}
-	if n := reflect.TypeOf(Traffic{}).NumField() + 1; n != len(trafficFields(new(TrafficPoint))) { // and the backlog
+	if n := reflect.TypeFor[Traffic]().NumField() + 1; n != len(trafficFields(new(TrafficPoint))) { // and the backlog
 		t.Errorf("%d fields of %d are kept", len(trafficFields(new(TrafficPoint))), n)
 	}
 }

@@ -3,6 +3,7 @@ package consume
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"queend"
@@ -23,8 +24,8 @@ func TestBatchIDsAgreeWithALookAtEveryMessage(t *testing.T) {
 			txn := fmt.Appendf(nil, "%.*d", rnd.IntN(3), rnd.IntN(30))
 			lo, hi := from+queend.Offset(rnd.IntN(len(messages))), from+queend.Offset(rnd.IntN(len(messages)))
 			want := queend.NoOffset
-			for i := len(messages) - 1; i >= 0; i-- {
-				if off := messages[i].Offset; off >= lo && off <= hi && string(messages[i].TxnID) == string(txn) {
+			for _, message := range slices.Backward(messages) {
+				if off := message.Offset; off >= lo && off <= hi && string(message.TxnID) == string(txn) {
 					want = off
 				}
 			}

@@ -19,7 +19,7 @@ export const SWITCHES = /** @type {const} */ ({
 });
 
 /**
- * @param {keyof SWITCHES} which
+ * @param {keyof typeof SWITCHES} which
  * @param {boolean} enabled
  */
 export function switchMaintenance(which, enabled) {

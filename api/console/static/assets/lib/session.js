@@ -21,7 +21,7 @@ const ROLES = {
 
 /**
  * Reports whether to offer something. It is the broker that enforces it.
- * @param {keyof ROLES} level
+ * @param {keyof typeof ROLES} level
  */
 export const may = (level) => ROLES[level].some((role) => identity.roles.includes(role));
 

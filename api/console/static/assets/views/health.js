@@ -121,7 +121,7 @@ function maintenanceCard(page) {
 }
 
 /**
- * @param {keyof SWITCHES} which
+ * @param {keyof typeof SWITCHES} which
  * @param {boolean} on
  * @param {string} more
  */

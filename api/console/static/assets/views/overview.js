@@ -76,7 +76,7 @@ function attention({ queues, needAttention }) {
   return h('span', { class: 'badge problem' }, `${count(needAttention)} of ${plural(queues, 'queue')} ${needAttention === 1 ? 'needs' : 'need'} attention`);
 }
 
-/** @param {keyof SWITCHES} which */
+/** @param {keyof typeof SWITCHES} which */
 const maintenanceBanner = (which) => banner('notice',
   h('span', {}, `The broker is in ${SWITCHES[which].name}. ${SWITCHES[which].on}`),
   ownsBroker() && button('Turn it off', () => switchMaintenance(which, false), 'small'));
