@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
+	"gotest.tools/v3/assert"
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
@@ -225,6 +226,12 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	f(limited, "GET", "/messages?queue=theirs.q", "")
 	f(limited, "POST", "/consumer-groups/g/subscription", `{"queue":"theirs.q","where":"data = 1"}`)
 	f(limited, "GET", "/pop/queue/%74heirs.q", "")
+	f(limited, "POST", "/jobs/mine.q/leased/steps",
+		`{"leaseId":"l","sequence":1,"kind":"children","name":"c","items":[{"queue":"theirs.q","payload":1}]}`)
+	const link = `{"queue":"mine.q","children":[{"parent":{"transactionId":"leased"},"number":1,"depth":1,` +
+		`"queue":"theirs.q","partition":"Default","id":"01a2f215-4bb6-7553-8000-b3a771e9764e"}]}`
+	linked := h.do("POST", "/internal/import/runs", link, "Authorization", limited)
+	assert.Assert(t, isOutOfScope(linked), "%d %s", linked.status, linked.body)
 	both := h.as(h.bearer(), "GET", "/pop?namespace=shared&consumerGroup=all&subscriptionMode=all&partitions=2", "")
 	is(t, both, "partitionsClaimed", 2)
 	f(limited, "DELETE", fmt.Sprint("/lease/", at(t, both, "leaseId")), "")

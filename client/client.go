@@ -22,6 +22,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"queend/api/wire"
 )
 
 // Client calls one broker. It is safe for concurrent use.
@@ -354,9 +356,7 @@ func encode(v any) ([]byte, error) {
 		return raw, nil
 	}
 	var buf bytes.Buffer
-	e := json.NewEncoder(&buf)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
+	err := wire.Encode(&buf, v)
 	return buf.Bytes(), err
 }
 

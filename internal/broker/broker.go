@@ -99,7 +99,7 @@ func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	b.keys = fsck.NewKeyChecker(e, b.Store)
 	b.Offloader = backup.NewOffloader(e, b.Store, b.Shipper)
 	b.Eraser = erase.New(e, erase.Parts{
-		Store: b.Store, DeadLetters: b.DeadLetters, Timers: b.Timers, Admin: b.Admin,
+		Store: b.Store, DeadLetters: b.DeadLetters, Timers: b.Timers, Jobs: b.Jobs, Admin: b.Admin,
 		Shipper: b.Shipper, Offloader: b.Offloader,
 	})
 	return b, nil

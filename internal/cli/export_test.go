@@ -140,7 +140,7 @@ var contract = regexp.MustCompile(`^(GET /health|GET /api/v1/(resources/queues(/
 // optional are the listings that an export tries, and can do without.
 var optional = regexp.MustCompile(
 	`^(GET /api/v1/(resources/(timers|kv/namespaces|streams|queues/[^/]*/flows)|timers/[^/]*)|` +
-		`POST /api/v1/consumer-groups/positions|POST /internal/export/(done|jobs))$`)
+		`POST /api/v1/consumer-groups/positions|POST /internal/export/(done|jobs|runs))$`)
 
 func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	from, to := newTestBroker(t), newTestBroker(t)

@@ -14,6 +14,8 @@ import (
 	"queend/api/wire"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
+	"queend/internal/job/journal"
+	"queend/internal/state"
 )
 
 // takenJob is a delivery of a job with steps.
@@ -201,4 +203,57 @@ func TestAnImportedParentDoesNotWaitForChildrenThatAreMissing(t *testing.T) {
 	to.importLines(from.do("export -queue q"))
 	to.takeJob("q")
 	to.wantRun("parent", "running children child=completed1 child=done child=done child=done")
+}
+
+func TestAJobThatSuspendsDuringAnExportKeepsItsJournal(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.pushWorkflow("earlier", 0)
+	from.takeJob("q") // still running, so the cursor does not pass a
+	from.pushWorkflow("a", 0)
+	j := from.takeJob("q").firstStep("1")
+	isFirst := true
+	export := from.through(func(path string) bool {
+		if path == "/internal/export/runs" && isFirst {
+			isFirst = false
+			j.send("suspend", `"events":0`)
+		}
+		return true
+	}).do("export")
+	to.importLines(export)
+	to.wantRun("a", "suspended step=1")
+}
+
+func TestTheLargestJournalCanBeImported(t *testing.T) {
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.pushWorkflow("a", 0)
+	const n = journal.MaxChildBytes/journal.MaxValueBytes + 2
+	j := from.takeJob("q")
+	value := strings.Repeat("x", 255<<10)
+	for i := range 60 {
+		j.send("steps", fmt.Sprintf(`"sequence":%d,"kind":"step","name":"s%d","value":%q`, i+1, i, value))
+	}
+	j.send("steps", `"sequence":61,"kind":"children","name":"kids","items":[`+
+		strings.Repeat(`{"queue":"kids","payload":1},`, n-1)+`{"queue":"kids","payload":1}]`).send("suspend", `"events":0`)
+	for range n {
+		from.takeJob("kids").ack("completed", value)
+	}
+	from.broker.Jobs.EndRuns(engine.Request)
+	to.importLines(from.do("export -queue q"))
+	assert.Equal(t, to.broker.Engine.State.Runs.Len(), 1)
+}
+
+func TestTheTimerOfASuspendedJobCannotBeRescheduled(t *testing.T) {
+	s := newTestBroker(t)
+	s.pushWorkflow("a", 0)
+	s.takeJob("q").firstStep("1").send("suspend", `"events":0`)
+	var key string
+	for timer := range s.broker.Engine.State.Timers.Frozen().From(state.Key{}) {
+		key = timer.Name
+	}
+	const schedule = `{"operations":[{"op":"schedule","queue":"q","timerKey":%q,"txn":"a","payload":"MQ==","delayMs":9}]}`
+	res, err := http.Post(s.url+"/api/v1/timers", "application/json", strings.NewReader(fmt.Sprintf(schedule, key)))
+	assert.NilError(t, err)
+	assert.NilError(t, res.Body.Close())
+	assert.Equal(t, res.StatusCode, http.StatusBadRequest)
+	s.wantRun("a", "suspended step=1")
 }

@@ -101,7 +101,7 @@ func TestCommandLinesKeepTheirMeaning(t *testing.T) {
 		{"peek|n4", exit.Empty, "does not exist"},
 		{"push|-header|a|q|1", exit.Usage, "name=value"},
 		{"push|q|1|-partition|\xff", exit.Usage, "UTF-8"},
-		{"dlq|purge|-yes=|q", exit.Usage, "boolean"},
+		{"dlq|purge|-yes=|q", exit.Usage, `invalid value "" for flag -yes`},
 		{"dlq|purge|-yes=false|q", exit.OK, "1 would be deleted"},
 		{"dlq|purge|-yess", exit.Usage, "not defined"},
 		{"dlq|-group|g|purge|-yes|q", exit.Usage, "before its flags"},

@@ -31,6 +31,7 @@ type endings struct {
 
 	running sync.Mutex             // is held during EndRuns, guards the rest, and is taken before the state lock
 	later   map[state.RunKey]int64 // when the state of a run changes without an event
+	soonest int64                  // not after any of those times
 }
 
 func newEndings(e *engine.Engine) *endings {

@@ -66,12 +66,22 @@ func (svc *Service) EndRuns(task engine.TaskKind) {
 	e.LockedFor(task, func() { all.underWay = false })
 }
 
+func (all *endings) examineAt(key state.RunKey, at int64) {
+	all.later[key], all.soonest = at, min(all.soonest, at)
+}
+
 // takeDue removes the runs from later whose time has come, and returns them in a fixed order.
 func (all *endings) takeDue(now int64) (due []state.RunKey) {
+	if now < all.soonest {
+		return nil
+	}
+	all.soonest = state.Never
 	for key, at := range all.later {
 		if at <= now {
 			due = append(due, key)
 			delete(all.later, key)
+		} else {
+			all.soonest = min(all.soonest, at)
 		}
 	}
 	slices.SortFunc(due, func(a, b state.RunKey) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) })
@@ -125,7 +135,7 @@ func (x *runEnder) examine(keys []state.RunKey) {
 }
 
 func (x *runEnder) postpone(key state.RunKey, cause error) {
-	x.svc.Endings.later[key] = x.Now + retryRunAfter
+	x.svc.Endings.examineAt(key, x.Now+retryRunAfter)
 	if !x.svc.engine.Tasks.Stopping() {
 		x.svc.engine.Tasks.LogFailure(slog.LevelError, "jobs: examining a job with steps failed", cause)
 	}
@@ -186,7 +196,7 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 		parent, _ = x.State.Run(run.ParentKey())
 	}
 	isOver := v.State.Final()
-	switch isCancelled := v.State == Cancelled || v.CancelRequested; {
+	switch isCancelled := v.State == Cancelled || x.wasAskedToCancel(v); {
 	case run.Cancelled:
 	case isCancelled, parent.Cancelled && isOver:
 		own := x.change(run)
@@ -197,7 +207,7 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	delete(x.svc.Endings.later, run.RunKey)
 	if !isOver {
 		if v.changes != 0 {
-			x.svc.Endings.later[run.RunKey] = v.changes
+			x.svc.Endings.examineAt(run.RunKey, v.changes)
 		}
 		return
 	}
@@ -208,11 +218,17 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	x.removeOrphanedTimer(run)
 	switch {
 	case x.State.HasChildren(run.RunKey):
-	case v.DeadLetter.IsZero():
+	case !v.mayResume():
 		x.change(run).isGone = true
 	case run.HasParent():
 		x.change(run).Parent = state.Parent{}
 	}
+}
+
+// wasAskedToCancel is also true of a job whose worker has completed it in spite of a cancel.
+func (x *runEnder) wasAskedToCancel(v *status) bool {
+	p := x.State.Partitions.Peek(v.subject.At.Partition)
+	return p != nil && v.group != nil && x.State.IsCancelled(p, v.group, v.subject.At.Offset)
 }
 
 // removeOrphanedTimer adds the removal of a suspended job or a delayed child whose queue has been deleted.

@@ -122,7 +122,7 @@ func (r *reader) exportRun(asTimer bool, find func() (state.Run, bool)) (x *Expo
 			return nil
 		}
 		v := r.statusOfRun(&run)
-		isOver := v.State.Final() && v.DeadLetter.IsZero()
+		isOver := v.State.Final() && !v.mayResume()
 		needsNothing := !run.HasJournal() && v.State != Suspended
 		if !r.Ready || isOver || needsNothing {
 			return nil

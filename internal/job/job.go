@@ -55,6 +55,8 @@ type Service struct {
 	Watches watches // the state lock guards it
 	Endings *endings
 	sweeper sweeper
+
+	mayNotSuspend func(*state.Partition) bool // or nil; the state lock guards it
 }
 
 // New returns a Service.

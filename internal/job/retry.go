@@ -29,13 +29,16 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 		}
 		return err
 	})
-	return r.finishRetry(&ref, &v, producer, err)
+	return r.finishRetry(&ref, &v, producer, nil, err)
 }
 
-// finishRetry revives a job unless the plan before has ended with an error, and returns it.
-func (r *reader) finishRetry(ref *Ref, v *status, producer *string, err error) (Job, error) {
+// finishRetry revives a job unless the plan before has ended with an error, and returns it. edit is the EditRun of a
+// dead letter's replay.
+func (r *reader) finishRetry(
+	ref *Ref, v *status, producer *string, edit func(*state.Run) error, err error,
+) (Job, error) {
 	if err == nil {
-		err = r.revive(v, producer)
+		err = r.revive(v, producer, edit)
 	}
 	if err != nil {
 		return Job{}, cmp.Or(r.svc.engine.AwaitAll(r.ctx), err)
@@ -87,7 +90,7 @@ func (r *reader) endDelay(v *status) {
 }
 
 // revive does the part of Retry that other services plan. Each checks again that its timer or dead letter exists.
-func (r *reader) revive(v *status, producer *string) error {
+func (r *reader) revive(v *status, producer *string, edit func(*state.Run) error) error {
 	switch {
 	case v.State == Retrying:
 		return nil
@@ -98,7 +101,7 @@ func (r *reader) revive(v *status, producer *string) error {
 		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.timer.Name)
 		return ignoreGone(err)
 	case !v.DeadLetter.IsZero():
-		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0}
+		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0, EditRun: edit}
 		_, err := r.svc.deadLetters.ReplayByID(r.ctx, r.scope.Tenant, v.DeadLetter, to, producer)
 		return ignoreGone(err)
 	case v.State == Failed:

@@ -97,6 +97,8 @@ func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step st
 	r := svc.newReader(ctx, scope)
 	defer r.release()
 	var v status
+	var old state.Journal
+	var switchJournal func(*state.Run) error
 	find := func() (run state.Run, err error) {
 		v, err = r.lookUpOwned(&ref)
 		mayRetry := v.State == Suspended || v.State == Retrying || !v.DeadLetter.IsZero()
@@ -105,6 +107,7 @@ func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step st
 			err = conflict(text, v.State)
 		}
 		run, _ = r.runOf(&v)
+		old = run.Journal
 		return run, err
 	}
 	err := r.planJob(&ref, func() error {
@@ -122,6 +125,10 @@ func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step st
 				return kept, nil
 			},
 			commit: func(run *state.Run) error {
+				if !v.DeadLetter.IsZero() { // its replay may be refused, and must then leave the journal as it is
+					switchJournal = switchTo(run.Journal, old)
+					return nil
+				}
 				rec := svc.engine.Begin()
 				run.Generation++
 				rec.Add(&state.RunSet{Run: *run})
@@ -134,5 +141,17 @@ func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step st
 			},
 		})
 	}
-	return r.finishRetry(&ref, &v, producer, err)
+	return r.finishRetry(&ref, &v, producer, switchJournal, err)
+}
+
+// switchTo returns a function that gives a run the edited copy of its old journal.
+func switchTo(edited, old state.Journal) func(*state.Run) error {
+	return func(run *state.Run) error {
+		if run.Journal != old {
+			return engine.Refuse(engine.CodeRetry, "the journal of the job has changed meanwhile")
+		}
+		run.Journal = edited
+		run.Generation++
+		return nil
+	}
 }

@@ -14,15 +14,19 @@ import (
 // status is a Job with the reasons for its state. Its times are steady, and its texts may be encrypted.
 type status struct {
 	Job
-	group       *state.Group
-	subject     subject             // of Job.Current
-	timer       *state.ScheduledJob // if it has no message yet
-	ending      outcome.Entry       // that has decided a final state, if any
-	letterGroup string              // of Job.DeadLetter
-	lostAt      int64               // when the lease of its last delivery has expired, if that is how it ended
-	history     []outcome.Entry     // if it was asked for
-	changes     int64               // when the state changes by itself, or 0
+	group        *state.Group
+	subject      subject             // of Job.Current
+	timer        *state.ScheduledJob // if it has no message yet
+	ending       outcome.Entry       // that has decided a final state, if any
+	letterGroup  string              // of Job.DeadLetter
+	lostAt       int64               // when the lease of its last delivery has expired, if that is how it ended
+	history      []outcome.Entry     // if it was asked for
+	changes      int64               // when the state changes by itself, or 0
+	awaitsLetter bool                // it has expired, and the next pop makes it a dead letter
 }
+
+// mayResume reports whether a job that has ended can be retried, now or later, and so needs its run.
+func (v *status) mayResume() bool { return !v.DeadLetter.IsZero() || v.awaitsLetter }
 
 // maxLinks bounds the replays that follow passes. It needs one link from a first id, and more only from a later id.
 const maxLinks = 16
@@ -103,7 +107,7 @@ func (r *reader) addPending(v *status, p *state.Partition, job *state.JobState) 
 		}
 		return
 	case expiry <= r.Now:
-		v.State, v.EndedAt = Expired, expiry
+		v.State, v.EndedAt, v.awaitsLetter = Expired, expiry, p.Queue.Options.FileExpired
 		return
 	case expiry != state.Never:
 		v.changes = expiry

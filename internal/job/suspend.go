@@ -85,6 +85,13 @@ func (svc *Service) Restart(ctx context.Context, held Report, payload []byte) (n
 	return now, cmp.Or(svc.engine.AwaitAll(ctx), err)
 }
 
+// DeferSuspensions makes the jobs of some partitions stay messages until release is called, so that an erasure need not
+// chase them between timers and messages. Their workers repeat the request. It has one caller at a time.
+func (svc *Service) DeferSuspensions(in func(*state.Partition) bool) (release func()) {
+	svc.engine.Locked(func() { svc.mayNotSuspend = in })
+	return func() { svc.engine.Locked(func() { svc.mayNotSuspend = nil }) }
+}
+
 // suspend commits a suspension, unless the reader must load first. payload is nil unless the job gets a new one.
 func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload []byte) (State, error) {
 	m, found := r.message(held.Partition, held.offset)
@@ -99,6 +106,8 @@ func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload [
 		return Cancelled, nil
 	case !found:
 		return "", badRequest("the job cannot be suspended, because its message has been removed")
+	case r.svc.mayNotSuspend != nil && r.svc.mayNotSuspend(held.Partition):
+		return "", engine.Refuse(engine.CodeRetry, "the job cannot be suspended while its partition is being erased")
 	}
 	if err := cmp.Or(r.setPayload(&body, payload), r.svc.engine.Memory.CheckReserve(run.Queue)); err != nil {
 		return "", err

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 
 	"queend"
@@ -15,6 +16,12 @@ type RunKey struct {
 }
 
 func (k RunKey) key() Key { return Key{Tenant: k.Tenant, Space: k.Queue, Name: string(k.ID[:])} }
+
+func (k RunKey) compare(other *RunKey) int {
+	return cmp.Or(
+		bytes.Compare(k.ID[:], other.ID[:]), cmp.Compare(k.Queue, other.Queue), bytes.Compare(k.Tenant[:], other.Tenant[:]),
+	)
+}
 
 func runKeyOf(k Key) RunKey {
 	key := RunKey{Tenant: k.Tenant, Queue: k.Space}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"iter"
 	"strings"
@@ -22,7 +21,7 @@ type placedRun struct {
 }
 
 type childRun struct {
-	parent queend.ID
+	parent RunKey // an import keeps its id, so that alone is not enough
 	number int64
 	queue  string
 	id     queend.ID
@@ -32,7 +31,7 @@ func newRunIndex() runIndex {
 	return runIndex{
 		placed: newTree(func(a, b placedRun) bool { return a.at.Compare(b.at) < 0 }),
 		children: newTree(func(a, b childRun) bool {
-			return cmp.Or(bytes.Compare(a.parent[:], b.parent[:]), cmp.Compare(a.number, b.number)) < 0
+			return cmp.Or(a.parent.compare(&b.parent), cmp.Compare(a.number, b.number)) < 0
 		}),
 		used: map[queend.PartitionID]int64{},
 	}
@@ -70,10 +69,10 @@ func (x *runIndex) replace(old packed, run *Run) (moved bool) {
 		x.placed.Set(placedRun{run.At, run.ID})
 	}
 	if was.Parent != run.Parent && was.HasParent() {
-		x.children.Delete(childRun{parent: was.Parent.ID, number: was.Parent.Number})
+		x.children.Delete(childRun{parent: was.ParentKey(), number: was.Parent.Number})
 	}
 	if was.Parent != run.Parent && run.HasParent() {
-		x.children.Set(childRun{run.Parent.ID, run.Parent.Number, run.Queue, run.ID})
+		x.children.Set(childRun{run.ParentKey(), run.Parent.Number, run.Queue, run.ID})
 	}
 	x.use(&run.Journal, 1)
 	x.use(&was.Journal, -1)
@@ -161,8 +160,8 @@ func (s *State) RunOfTimer(k Key) (run Run, found bool) {
 // must not change meanwhile.
 func (s *State) ChildrenOf(parent RunKey, from int64) iter.Seq2[int64, RunKey] {
 	return func(yield func(int64, RunKey) bool) {
-		s.runIndex.children.Ascend(childRun{parent: parent.ID, number: from}, func(x childRun) bool {
-			return x.parent == parent.ID && yield(x.number, RunKey{parent.Tenant, x.queue, x.id})
+		s.runIndex.children.Ascend(childRun{parent: parent, number: from}, func(x childRun) bool {
+			return x.parent == parent && yield(x.number, RunKey{parent.Tenant, x.queue, x.id})
 		})
 	}
 }

@@ -171,6 +171,9 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	t := c.svc.producer.TimerFor(op.delay(), rec.Timestamp)
 	t.Key, res.Status = state.Key{Tenant: c.tenant, Space: op.Queue, Name: op.Key}, Scheduled
 	old, found := c.svc.state.Timers.Get(t.Key)
+	if found && old.Wakes {
+		return badOp(i, "the key belongs to a suspended job, which only a retry, an event or a cancel can change")
+	}
 	if found {
 		res.Status, t.Created = Rescheduled, old.Created
 	} else if c.svc.engine.Memory.AllowanceFor(rec) == 0 {

@@ -81,6 +81,20 @@ type completionPage struct {
 // addGroups says in the line of a message which groups will not get it, and adds its journal. It replaces the page when
 // that has ended.
 func (e *exporter) addGroups(v *exportLine, page *completionPage) error {
+	err := e.addFromPage(v, page)
+	if err == nil && v.Run == nil && page.hasJournal(*v.Offset) { // the message has ended since the page was read
+		*page = completionPage{}
+		err = e.addFromPage(v, page)
+	}
+	return err
+}
+
+func (page *completionPage) hasJournal(offset int64) bool {
+	_, has := slices.BinarySearch(page.journals, offset)
+	return has
+}
+
+func (e *exporter) addFromPage(v *exportLine, page *completionPage) error {
 	if *v.Offset >= page.end {
 		found, err := e.completions(v.Queue, v.Partition, *v.Offset)
 		if err != nil {
@@ -92,7 +106,7 @@ func (e *exporter) addGroups(v *exportLine, page *completionPage) error {
 	}
 	v.Done, v.OnlyGroup = page.done.at(*v.Offset), cmp.Or(page.reserved.at(*v.Offset)...)
 	v.Cancelled, v.MissedBy = page.cancelled.at(*v.Offset), page.missed.at(*v.Offset)
-	if _, has := slices.BinarySearch(page.journals, *v.Offset); has {
+	if page.hasJournal(*v.Offset) {
 		return e.addRun(v)
 	}
 	return nil

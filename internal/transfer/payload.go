@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"queend/api/wire"
 	"queend/client"
 )
 
@@ -15,15 +16,10 @@ import (
 
 var noPayload = json.RawMessage("null")
 
-// plainSeparators undoes two escapes that encoding/json always makes, so that headers keep their text.
-var plainSeparators = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
-
 func encode(v any) (string, error) {
 	var text strings.Builder
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	return text.String(), err
+	err := wire.Encode(&text, v)
+	return text.String() + "\n", err
 }
 
 // appendExact appends JSON, with payload in place of the first noPayload, unless it is nil.
@@ -88,7 +84,7 @@ func exactBody(head []byte, n int, element func(i int) (v any, payload []byte)) 
 		var text string
 		text, err = encode(v)
 		if err == nil {
-			body, err = appendExact(body, plainSeparators.Replace(text), payload)
+			body, err = appendExact(body, text, payload)
 		}
 	}
 	return append(body, "]}"...), err

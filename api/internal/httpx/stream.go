@@ -1,9 +1,7 @@
 package httpx
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"queend/api/internal/transport"
+	"queend/api/wire"
 )
 
 // StreamChunk is how many bytes of a response are buffered before they are sent. A response that
@@ -20,16 +19,15 @@ const StreamChunk = 1 << 20
 
 // Output builds a JSON response that is sent in chunks while it is written.
 type Output struct {
-	Buf     []byte
-	send    func(chunk []byte) bool // returns false if the client has gone
-	encoder *json.Encoder
+	Buf  []byte
+	send func(chunk []byte) bool // returns false if the client has gone
 }
 
 var errClientGone = errors.New("the client has gone")
 
-// Write appends the encoder's output without its trailing newline.
+// Write appends the encoder's output.
 func (o *Output) Write(p []byte) (int, error) {
-	o.Buf = append(o.Buf, bytes.TrimSuffix(p, []byte("\n"))...)
+	o.Buf = append(o.Buf, p...)
 	return len(p), nil
 }
 
@@ -38,11 +36,7 @@ func (o *Output) Text(s string) { o.Buf = append(o.Buf, s...) }
 
 // Value appends a value as encoding/json writes it.
 func (o *Output) Value(v any) {
-	if o.encoder == nil {
-		o.encoder = json.NewEncoder(o)
-		o.encoder.SetEscapeHTML(false)
-	}
-	if err := o.encoder.Encode(v); err != nil {
+	if err := wire.Encode(o, v); err != nil {
 		panic(fmt.Sprintf("api: %T has no JSON: %v", v, err))
 	}
 }

@@ -355,8 +355,8 @@ test('a job whose handler ignores the end of the grace is handed back without a 
 test('stop serves as the listener of a signal', async (t) => {
   const { queend, working } = await start(t);
   const worker = queend.jobs('q').work(() => {}, working);
-  process.once('SIGUSR2', worker.stop.bind(worker));
-  process.emit('SIGUSR2' as 'message', 'SIGUSR2', 12);
+  process.once('SIGWINCH', worker.stop.bind(worker));
+  process.emit('SIGWINCH' as 'message', 'SIGWINCH', 28);
   await Promise.race([worker.done, sleep(5000, null, { ref: false }).then(() => assert.fail('it still runs'))]);
 });
 

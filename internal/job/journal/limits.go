@@ -13,7 +13,7 @@ const (
 	MaxValueBytes = 256 << 10
 	MaxSteps      = 10_000
 	MaxBytes      = 16 << 20
-	MaxChildBytes = 64 << 20
+	MaxChildBytes = 32 << 20 // so that a full journal fits into the request that imports it
 
 	MaxChildrenAtOnce = 10_000
 	MaxChildren       = 100_000
@@ -42,10 +42,13 @@ func (x *Entry) Check() error {
 // isStep reports whether an entry counts towards MaxSteps. The others follow from one that does.
 func (x *Entry) isStep() bool { return x.Kind != Received && x.Kind != Child }
 
-// CheckRoom refuses such an entry for a journal that is full.
+// CheckRoom refuses such an entry for a journal that is full. Events leave a tenth of it free, because a worker needs
+// entries to take them.
 func CheckRoom(j *state.Journal, x *Entry) error {
 	const advice = "; a job that goes on for long must restart"
-	switch {
+	switch isNearlyFull := j.Steps >= MaxSteps/10*9 || j.Bytes+x.Size() > MaxBytes/10*9; {
+	case x.Kind == Event && isNearlyFull:
+		return tooLarge("the journal of the job is too full for an event, until the job restarts")
 	case x.isStep() && j.Steps >= MaxSteps:
 		return tooLarge("the journal of the job is at its limit of %d steps and events"+advice, MaxSteps)
 	case j.Bytes+x.Size() > MaxBytes:

@@ -89,14 +89,21 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 }
 
 // moveRun gives the journal of the dead letter's job to its replay into the same queue (W8).
-func (r *replay) moveRun(rec *state.Record, to outcome.Job) {
+func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 	letter, s := r.chosen, r.svc.state
 	run, found := s.RunOfLetter(letter)
 	if !found || r.item.Queue != letter.Queue.Name {
-		return
+		return nil
 	}
-	if owner := s.OwnerOf(&run); owner == nil || owner.Name == letter.Group {
-		run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
-		rec.Add(&state.RunSet{Run: run})
+	if owner := s.OwnerOf(&run); owner != nil && owner.Name != letter.Group {
+		return nil
 	}
+	if r.to.EditRun != nil {
+		if err := r.to.EditRun(&run); err != nil {
+			return err
+		}
+	}
+	run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
+	rec.Add(&state.RunSet{Run: run})
+	return nil
 }

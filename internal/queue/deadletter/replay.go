@@ -25,6 +25,8 @@ type ReplayTarget struct {
 	// OnlyGroup reserves the message for the group that gave up on it. The queue must then be the
 	// original's.
 	OnlyGroup bool
+	// EditRun, unless it is nil, changes the run of the job in the record of the replay, or refuses that.
+	EditRun func(*state.Run) error
 }
 
 // Replayed is the result of replaying a dead letter.
@@ -333,7 +335,9 @@ func (r *replay) move() (replayStep, []byte, error) {
 	if isFollowed {
 		r.addLinks(rec, g, own, first, to)
 	}
-	r.moveRun(rec, to)
+	if err := r.moveRun(rec, to); err != nil {
+		return 0, nil, err
+	}
 	if r.to.OnlyGroup {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}

@@ -25,6 +25,7 @@ import (
 	"queend"
 	"queend/internal/backup"
 	"queend/internal/engine"
+	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/deadletter"
 	"queend/internal/state"
@@ -37,6 +38,7 @@ type Parts struct {
 	Store       *store.Store
 	DeadLetters *deadletter.Service
 	Timers      *timer.Service
+	Jobs        *job.Service
 	Admin       *admin.Service
 	Shipper     *backup.Shipper
 	Offloader   *backup.Offloader

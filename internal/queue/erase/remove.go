@@ -21,8 +21,12 @@ type removal struct {
 }
 
 // run follows the ways of a payload, so that traffic carries none from a place that is still to come to one that is
-// done: a timer and a dead letter may become a message, and a message may become a dead letter.
+// done: a timer and a dead letter may become a message, and a message may become a dead letter. It may not
+// become a timer meanwhile.
 func (r removal) run() error {
+	defer r.svc.parts.Jobs.DeferSuspensions(func(p *state.Partition) bool {
+		return p.Queue.QueueKey == r.x.QueueKey && r.x.matches(p.Name)
+	})()
 	if err := r.cancelTimers(); err != nil {
 		return err
 	}

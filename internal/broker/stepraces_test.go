@@ -1,0 +1,125 @@
+package broker
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/job/journal"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/erase"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+)
+
+// In these tests something else happens to a run between two parts of one change.
+
+func TestW8_AnExpiredJobKeepsItsJournalUntilItIsADeadLetter(t *testing.T) {
+	for _, examinedAs := range []string{"a child", "a run after a start"} {
+		t.Run(examinedAs, func(t *testing.T) {
+			r := newPoolRig(t, "leaseTime=60", "onExpiry=deadLetter")
+			if examinedAs == "a child" {
+				r.settings("p", "delivery=parallel")
+				r.pushTo("p", "", "parent")
+				child := kid("q")
+				child.Options.TTLSeconds = 30
+				r.take("p").awaitChildren(child)
+			} else {
+				r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 30 })
+			}
+			w := r.take("q").step("charge", "1")
+			w.end("failed", "")
+			r.later(31 * state.Second)
+			r.reopen()
+			r.b.Jobs.EndRuns(engine.Request)
+			r.idle("q") // which files it
+			r.retryJob(string(w.held.ID))
+			assert.Assert(t, r.take("q").Messages[0].Journal)
+			r.journal(string(w.held.ID), "step:charge=1")
+		})
+	}
+}
+
+func TestW7_ACopyOfAParentInAnotherTenantLeavesItsChildrenAlone(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").awaitChildren(kid("kids"))
+	runs, _, err := r.b.Jobs.ExportRuns(r.Context(), scopeOfQ(""), "")
+	r.must(err)
+	other := queend.ID{9}
+	parallel := []state.Setting{{Name: "delivery", Text: "parallel"}}
+	_, err = r.b.Admin.Configure(r.Context(), admin.Configure{Tenant: other, Queue: "q", Settings: parallel})
+	r.must(err)
+	_, err = r.b.Jobs.ImportRuns(r.Context(), &job.RunImport{
+		Tenant: other, Queue: "q", Runs: runs,
+		Links: []job.ParentLink{{Parent: runs[0].Ref, ChildLink: runs[0].Awaited[0]}},
+	})
+	r.must(err)
+	r.runFor(state.Second)
+	r.cancel("", "a")
+	r.idle("kids")
+}
+
+func TestW7_ACancelReachesTheChildrenOfAJobThatCompletesAnyway(t *testing.T) {
+	r := newStepRig(t)
+	w := r.take("q")
+	r.must(w.tryRecord(childrenOf(kid("kids"))))
+	r.cancel("", "a")
+	w.end("completed", "")
+	r.idle("kids")
+}
+
+func TestW9_EventsLeaveRoomForTheWaitsThatTakeThem(t *testing.T) {
+	r := newStepRig(t)
+	for range journal.MaxSteps / 10 * 9 {
+		r.must(r.trySend("a", "sale", "1"))
+	}
+	assert.ErrorContains(t, r.trySend("a", "sale", "1"), "too full for an event")
+	r.must(r.take("q").tryRecord(job.Step{Kind: journal.Wait, Name: "first sale", Event: "sale"}))
+}
+
+func TestW8_ARefusedRetryForgetsNoStep(t *testing.T) {
+	r := newStepRig(t, "maxMessages=1")
+	r.take("q").step("one", "1").step("two", "2").end("dlq", "")
+	r.pushTo("q", "", "b")
+	_, err := r.b.Jobs.RetryFrom(r.Context(), scopeOfQ(""), refOf("a"), "two", nil)
+	r.wantCode(err, engine.CodeQueueFull)
+	r.journal("a", "step:one=1 step:two=2")
+
+	r.take("q").end("completed", "")
+	_, err = r.b.Jobs.RetryFrom(r.Context(), scopeOfQ(""), refOf("a"), "two", nil)
+	r.must(err)
+	r.lastingJournal("a", "step:one=1")
+}
+
+func TestW5_NoJobEscapesAnErasureBySuspending(t *testing.T) {
+	const jobs, workers = 1500, 4
+	r := newPoolRig(t, "leaseTime=600")
+	var held []job.Report
+	for i := range jobs {
+		r.pushTo("q", "ann/~", fmt.Sprint(i))
+		held = append(held, r.take("q").step("one", "1").held)
+	}
+	var all sync.WaitGroup
+	begun := make(chan struct{}, jobs)
+	for first := range workers {
+		all.Go(func() {
+			for i := first; i < jobs; i += workers {
+				// The erasure makes some of these fail.
+				_, _ = r.b.Jobs.Suspend(r.Context(), held[i], job.Suspension{Events: new(int64(0))})
+				begun <- struct{}{}
+			}
+		})
+	}
+	for range jobs / 3 { // their timers keep the erasure busy while the others suspend
+		<-begun
+	}
+	erasure := r.beginErasure(erase.Request{Prefix: "ann/"})
+	all.Wait()
+	r.finishErasure(erasure.ID)
+	assert.Equal(t, r.b.Engine.State.Timers.Len(), 0)
+}
