@@ -96,4 +96,5 @@ func (r *rig) populateFormat7(stage string) {
 	r.b.Engine.Config.Protections = []engine.Protection{{Name: "JWT_ENABLED", On: true}}
 	r.b.recordProtections()
 	r.populateEnds("ends-" + stage)
+	r.populateRuns("runs-" + stage)
 }

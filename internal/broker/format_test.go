@@ -110,6 +110,7 @@ func (r *rig) inventory() []string {
 	lines = append(lines, keyedInventory(s)...)
 	lines = append(lines, steadyInventory(s)...)
 	lines = append(lines, annotationsInventory(s)...)
+	lines = append(lines, runsInventory(s)...)
 	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
@@ -443,7 +444,7 @@ func opensWhole(t *testing.T, path string) {
 	six := count(`queue "exact-`)
 	two, five = two-six, five-six // populateFormat6 leaves a reservation and an error too
 	seven := count(`queue "continued-`)
-	pushed, failed := 19+4*two+2*four+14*five+21*six+8*seven, 4+2*two+2*five+6*six+2*seven
+	pushed, failed := 19+4*two+2*four+14*five+21*six+12*seven, 4+2*two+2*five+6*six+2*seven
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}

@@ -67,7 +67,8 @@ var largestFilter = url.QueryEscape(strings.Repeat("data in ("+strings.Repeat("0
 // cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
 	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.sqsCases(),
-		s.popCases(), s.pushCases(), s.binaryCases(), s.jobCases(), s.ackCases(), s.atomicCases(), s.letterCases(),
+		s.popCases(), s.pushCases(), s.binaryCases(), s.jobCases(), s.stepCases(), s.ackCases(), s.atomicCases(),
+		s.letterCases(),
 		s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases(), s.ephemeralCases())
 }
 
