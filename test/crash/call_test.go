@@ -130,7 +130,7 @@ type rig struct {
 
 	wrongBy atomic.Int64 // of the system clock alone
 
-	received *consume.PopResult // by the last receive of receiptScript, or pop of jobsScript or takeOverScript
+	received *consume.PopResult // by the last receive of receiptScript, or pop of another script
 }
 
 const patience = 20 * time.Second
@@ -235,6 +235,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		err = r.jobsStep(ctx, c.N)
 	case "follow":
 		err = r.followStep(ctx, c.N)
+	case "runs":
+		err = r.runsStep(ctx, c.N)
 	case "filter":
 		err = r.filterStep(ctx, c.N)
 	case "flow", "override", "pause-key", "lease":

@@ -76,6 +76,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	c.checkReceipts()
 	c.checkIdle()
 	c.checkTakeOver()
+	c.checkRuns()
 	c.checkJobs()
 	c.checkErased(dir)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -300,8 +301,9 @@ func (c *checker) drain(r reader) {
 func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		if slices.Contains([]string{priorityQueue, jobsQueue, followedQueue, takenQueue}, l.Queue) {
-			continue // see checkUrgentAndExpired, checkJobs, checkFollowed and checkTakeOver
+		scripted := []string{priorityQueue, jobsQueue, followedQueue, takenQueue, runsQueue, childrenQueue}
+		if slices.Contains(scripted, l.Queue) {
+			continue // see checkUrgentAndExpired, checkJobs, checkFollowed, checkTakeOver and checkRuns
 		}
 		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}
 		if _, twice := c.listed[at]; twice {

@@ -29,7 +29,9 @@
 // A group keeps its filter, and what that has passed. Each job of a parallel queue keeps its lease, its delay and its
 // counts, also if the cut interrupts the switch to parallel delivery. Cancels, progress, logs, results, retries,
 // timeouts and replacements are whole or absent, and each job reads as it has ended. An erasure that has begun
-// ends by itself, spares the neighbours, and leaves its data in no file.
+// ends by itself, spares the neighbours, and leaves its data in no file. Steps, suspensions, events, children,
+// restarts and retries from a step are whole or absent too. No wake is lost, each child is reported to its parent once,
+// and a cancel reaches all descendants.
 //
 // A broker with a bucket is cut in each mode too, while it ships its log, makes bases and deletes them. The next one
 // must continue the timeline without a fork or a gap, and a restore must give its state. It also offloads messages,
