@@ -14,9 +14,7 @@ import (
 // ...", the one form that the library reads without guessing. It gives queend the
 // syntax of Go's flag package, plus flags after arguments. The library alone would
 //
-//   - read -yes= as true, so an unset shell variable could confirm a purge;
 //   - trim arguments, and read the payload " -json" as a flag;
-//   - ignore all flags after the payload -5;
 //   - read the number 0600 as octal;
 //   - read the arguments beside -help as help topics;
 //   - run the subcommand in "dlq -group g purge" without the flag before it.
@@ -42,10 +40,10 @@ func Normalize(cmd *cli.Command, words []string) ([]string, error) {
 			return nil, fmt.Errorf("%w (as an argument, it needs -- before it)", unknownFlag(cmd, name, nil))
 		case !known:
 			return nil, unknownFlag(cmd, name, words[i+1:])
-		case !takesValue && hasValue && value == "":
-			return nil, fmt.Errorf(`invalid boolean value "" for -%s`, name)
-		case !takesValue || hasValue:
+		case hasValue:
 			flags = append(flags, flagWord(cmd, name, value))
+		case !takesValue:
+			flags = append(flags, "--"+name)
 		case i+1 == len(words):
 			return nil, fmt.Errorf("flag needs an argument: -%s", name)
 		default:
