@@ -64,6 +64,7 @@ func TestTheRunsInTheSampleOfFormat7GoOn(t *testing.T) {
 	for _, name := range []string{"killed.tar.gz", "closed.tar.gz"} {
 		r := formatRig(t, unpack(t, filepath.Join(formats, "7", name)))
 		r.maintenance(false)
+		r.switchTo(state.Switches{})
 		for _, queue := range []string{"runs-base", "runs-delta", "runs-log"} {
 			read := func(id string) (text string) {
 				scope := job.Scope{Tenant: state.DefaultTenant, Queue: queue}
