@@ -292,6 +292,19 @@ func TestW5_ASuspendedJobEndsWithItsQueue(t *testing.T) {
 	}
 }
 
+func TestW5_TheDeletionOfAQueueFreesTheIDOfASuspendedJobAtOnce(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").sleep("nap", state.Hour)
+	_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
+	r.must(err)
+	r.settings("q", "delivery=parallel")
+	r.wantStatuses("queued", version("2")) // before the background work has removed the timer
+	r.states("a=waiting")
+	next := r.take("q")
+	assert.Equal(t, fmt.Sprint(string(next.Messages[0].Payload), next.Messages[0].Journal), "2false")
+	r.runsInMemory(0)
+}
+
 func TestW6_AnEventIsKeptWheneverItComes(t *testing.T) {
 	r := newStepRig(t)
 	r.pushJob("delayed", inAnHour)
