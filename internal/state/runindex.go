@@ -157,6 +157,14 @@ func (s *State) RunOfTimer(k Key) (run Run, found bool) {
 	return run, found && run.Scheduled && run.TimerKey() == k
 }
 
+// HasEndedWithQueue reports whether a timer is a suspended job or a child whose queue has been deleted. Such a timer
+// stays until the background work removes it.
+func (s *State) HasEndedWithQueue(t *Timer) bool {
+	run, found := s.RunOfTimer(t.Key)
+	mustEnd := t.Wakes || run.HasParent()
+	return found && mustEnd && s.Queues[run.QueueID] == nil
+}
+
 // ChildrenOf yields the children of a run that are still linked to it, with their numbers, from one number on. The runs
 // must not change meanwhile.
 func (s *State) ChildrenOf(parent RunKey, from int64) iter.Seq2[int64, RunKey] {

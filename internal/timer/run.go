@@ -16,12 +16,10 @@ func (svc *Service) runOf(f *firing) (state.Run, bool) {
 // isOrphan reports whether a timer is a suspended job or a child whose queue has been deleted. That has ended the job,
 // so it must not create the queue again.
 func (svc *Service) isOrphan(f *firing) bool {
-	run, found := svc.state.RunOfTimer(f.Key)
-	if !found {
+	if _, found := svc.state.RunOfTimer(f.Key); !found {
 		return f.Wakes
 	}
-	mustEnd := f.Wakes || run.HasParent()
-	return mustEnd && svc.state.Queues[run.QueueID] == nil
+	return svc.state.HasEndedWithQueue(&f.Timer)
 }
 
 // resume moves the runs of a step to the messages that the record has pushed, and then ends their timers.

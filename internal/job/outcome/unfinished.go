@@ -143,6 +143,9 @@ const MaxTimers = 64
 func (r *Reader) Scheduled(q state.QueueKey, home string, id []byte, unhashed ...string) (all []state.ScheduledJob) {
 	left := MaxTimers
 	add := func(t state.Timer) bool {
+		if r.State.HasEndedWithQueue(&t) {
+			return true
+		}
 		job, found := r.LoadTimer(t)
 		inHome := home == "" || state.JobHome(job.Message.Partition) == home
 		isKnown := slices.ContainsFunc(all, func(other state.ScheduledJob) bool { return other.Name == t.Name })
