@@ -33,6 +33,16 @@ func TestW8_AJournalStaysForTheRetentionAfterItsJob(t *testing.T) {
 	assert.Equal(t, r.journalBytes(), int64(0))
 }
 
+func TestW8_AJournalStaysWhenAPopRecordsTheEndOfItsJob(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").step("one", "1")
+	r.cancel("", "a")
+	r.pass(61 * state.Second) // the end of the lease ends the job, without a record
+	r.runsInMemory(0)
+	r.idle("q")
+	r.lastingJournal("a", "step:one=1")
+}
+
 func TestW8_ALongSleepDoesNotKeepTheJournalsOfOtherJobs(t *testing.T) {
 	r := newStepRig(t, "resultRetentionSeconds=3600")
 	r.take("q").step("one", "1").sleep("nap", 10*state.Day)
