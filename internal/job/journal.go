@@ -107,7 +107,11 @@ func (r *reader) findRun(ref *Ref, run *state.Run) error {
 		if isLive {
 			*run = found
 		} else if v.State.Final() && v.timer == nil {
-			*run, isLive = r.KeptRun(r.queue, v.subject.Job, max(v.subject.pushed, v.ending.StoredAt))
+			since := v.subject.pushed            // the end of a message may be recorded after its run was kept
+			if v.subject.At == outcome.Nowhere { // only the time tells it from earlier timers with its id
+				since = max(since, v.ending.StoredAt)
+			}
+			*run, isLive = r.KeptRun(r.queue, v.subject.Job, since)
 			mayBeUnkept = !isLive && v.subject.At == outcome.Nowhere && r.svc.Endings.hasNoted()
 		}
 		return nil
