@@ -155,6 +155,18 @@ func TestW7_ACancelReachesAllDescendants(t *testing.T) {
 	assert.Equal(t, len(r.entries(job.Report{Scope: scopeOfQ(""), Ref: refOf("a")})), 5)
 }
 
+func TestW7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").awaitChildren(kid("kids"), kid("kids"))
+	running := r.take("kids")
+	r.cancel("", "a")
+	r.runsInMemory(2)
+	r.lastingJournal("a", "children:kids child:2:cancelled")
+	running.end("completed", "")
+	r.runsInMemory(0)
+	r.lastingJournal("a", "children:kids child:2:cancelled child:1:completed")
+}
+
 func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")
