@@ -271,7 +271,7 @@ func (x *runEnder) commit() error {
 			}
 		}
 		// Nothing leads to the run of a cancelled timer, even while its children keep it in memory.
-		isCancelledTimer := run.Scheduled && run.passesCancel
+		isCancelledTimer := run.Scheduled && run.Cancelled
 		isOutOfReach := run.isGone || isCancelledTimer
 		if q := x.State.Queues[run.QueueID]; q != nil && isOutOfReach && run.HasJournal() {
 			outcome.For(e, x.rec, outcome.AllGroups(q)).KeepRun(&run.Run)
