@@ -109,6 +109,7 @@ SIM_TIMEOUT ?= 0
 # The histories check progress against real timeouts. Six clusters at once can starve each other on two slow cores.
 HISTORIES ?= $(if $(SHORT),6,300)
 PARALLEL  ?= $(if $(SHORT),3,6)
+WORKFLOWS ?= $(if $(SHORT),,10000)
 KILLS     ?= $(if $(SHORT),,100)
 SEED      ?=
 OUT       ?= cluster-faults
@@ -415,9 +416,9 @@ suite-bench: deps-bench build bench-tool ## the benchmarks, or ROWS, with small 
 suite-crash: test-broker ## power cuts after a sample of the disk operations, then under load for CRASH_TIME; at full size after all (needs root and /dev/fuse)
 	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(PLAIN_BROKER) $(GOTEST) $(or $(SHORT),-timeout 0) -v ./test/crash
 
-suite-cluster-faults: deps-cluster test-broker ## HISTORIES histories of clusters under faults, KILLS kills, and power cuts while a node is converted (needs root)
-	$(CAMPAIGN) HISTORIES=$(HISTORIES) KILLS=$(KILLS) $(PLAIN_BROKER) $(GOTEST) $(or $(SHORT),-timeout 0) \
-	  -skip '^TestEveryPlanted' -v ./test/cluster
+suite-cluster-faults: deps-cluster test-broker ## HISTORIES histories of clusters under faults, KILLS kills, WORKFLOWS workflows under kills, and power cuts while a node is converted (needs root)
+	$(CAMPAIGN) HISTORIES=$(HISTORIES) KILLS=$(KILLS) WORKFLOWS=$(WORKFLOWS) $(PLAIN_BROKER) \
+	  $(GOTEST) $(or $(SHORT),-timeout 0) -skip '^TestEveryPlanted' -v ./test/cluster
 
 ##@ Long suites, which have no short form
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"log"
 	"os"
 	"strconv"
 	"testing"
@@ -11,7 +12,12 @@ import (
 	"queend/test/harness"
 )
 
-func TestMain(m *testing.M) { os.Exit(harness.Run(0, m.Run)) }
+func TestMain(m *testing.M) {
+	if len(os.Args) > 3 && os.Args[1] == workerFlag {
+		log.Fatalln("the worker has ended:", runWorkflowWorker(os.Args[2], os.Args[3:]))
+	}
+	os.Exit(harness.Run(0, m.Run))
+}
 
 // patience bounds waits that only expire when something is broken.
 const patience = time.Minute
