@@ -167,6 +167,16 @@ func TestW7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
 	r.lastingJournal("a", "children:kids child:2:cancelled child:1:completed")
 }
 
+func TestW7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
+	r := newStepRig(t)
+	w := r.take("q")
+	r.runsInMemory(0)
+	r.cancel("", "a")
+	r.must(w.tryRecord(childrenOf(kid("kids"))))
+	r.idle("kids")
+	r.journal("a", "children:kids child:1:cancelled")
+}
+
 func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")
