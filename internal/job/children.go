@@ -38,7 +38,11 @@ func (svc *Service) recordChildren(ctx context.Context, held *Report, step *Step
 		if err := r.prepareChildren(&run, step.Children); err != nil {
 			return err
 		}
-		return r.pushChildren(&run, step, envelopes)
+		err = r.pushChildren(&run, step, envelopes)
+		if !run.Cancelled && r.State.IsCancelled(job.Partition, job.Group, job.offset) { // before it had a run
+			svc.Endings.note(run.RunKey)
+		}
+		return err
 	})
 }
 
