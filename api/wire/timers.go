@@ -28,9 +28,10 @@ type TimersCancelled struct {
 
 // TimerSelection chooses the timers to cancel.
 type TimerSelection struct {
-	Prefix string        `json:"prefix,omitempty" body:"null filter"`
-	Before *ExactInstant `json:"before,omitempty" body:"null filter" schema:"string"`
-	DryRun bool          `json:"dryRun,omitempty" body:"null"`
+	Prefix   string        `json:"prefix,omitempty" body:"null filter"`
+	Contains string        `json:"contains,omitempty" body:"null filter"`
+	Before   *ExactInstant `json:"before,omitempty" body:"null filter" schema:"string"`
+	DryRun   bool          `json:"dryRun,omitempty" body:"null"`
 }
 
 // TimerToFire names the timer to fire now.

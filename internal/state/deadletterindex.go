@@ -128,4 +128,6 @@ type DeadLetterFilter struct {
 	Pool          bool // Partition names a pool of Queue, so the matches from before a switch do not apply
 	Group         string
 	ErrorContains string
+	Signature     uint64
+	ID            queend.ID
 }

@@ -182,6 +182,7 @@ type DeadLetter struct {
 	Offset    queend.Offset      // of the original message
 	StoredAt  queend.Offset
 	FailedAt  int64
+	Signature uint64 // a hash of the pattern of its error, or 0 until that is read; not logged, and needs the lock
 	epoch     uint32
 }
 

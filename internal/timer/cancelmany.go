@@ -3,6 +3,7 @@ package timer
 import (
 	"context"
 	"iter"
+	"strings"
 
 	"queend"
 	"queend/internal/engine"
@@ -11,11 +12,11 @@ import (
 
 // Selection chooses timers of a queue, which need not exist, to cancel.
 type Selection struct {
-	Tenant queend.ID
-	Queue  string
-	Prefix string // of the key; empty: all
-	Before *int64 // only timers created before this wall time, in microseconds; nil: all
-	DryRun bool   // only count
+	Tenant           queend.ID
+	Queue            string
+	Prefix, Contains string // of the key; empty: all
+	Before           *int64 // only timers created before this wall time, in microseconds; nil: all
+	DryRun           bool   // only count
 }
 
 // Cancellation is the result of cancelling a Selection.
@@ -53,7 +54,7 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 	var step []state.Timer
 	selected := 0
 	for t := range withPrefix(timers, s) {
-		if t.Created >= end {
+		if t.Created >= end || !strings.Contains(t.Name, s.Contains) {
 			continue
 		}
 		selected++

@@ -404,3 +404,29 @@ func TestS6_EveryReadShowsThePayloadByteForByte(t *testing.T) {
 		}
 	}
 }
+
+func TestA4_ASignatureSelectsOneKindOfError(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.push(q, "p", "a", "b", "c")
+	var items []string
+	popped := e.pop(q)
+	for i, text := range []string{"token 17 expired", "API token 17 expired", "token 4711 expired"} {
+		id := popped.msgs[i].str("transactionId")
+		items = append(items, ackItem(id, popped.pid(), popped.lease, "dlq", `"error":`+quote(text)))
+	}
+	e.ackItems("", items...)
+	summary := e.get("/api/v1/analytics/dlq-signatures?limit=1&queue="+q).obj(http.StatusOK).is("total", 3, "distinct", 2)
+	top := summary.list("signatures")[0].is("count", 2, "pattern", "token # expired", "error", "token 4711 expired")
+	base, signature := "/api/v1/dlq?queue="+q, top.str("signature")
+	e.get(base+"&signature="+signature).obj(http.StatusOK).is("totalCount", 2)
+	e.get(base+"&dlqId="+top.str("sampleId")).obj(http.StatusOK).is("totalCount", 1)
+	for _, invalid := range []string{"signature=", "signature=expired", "signature=0000000000000000", "dlqId=", "dlqId=7"} {
+		e.del(base + "&" + invalid).obj(http.StatusBadRequest)
+	}
+	replay := `{"queue":` + quote(q) + `,"limit":1,"signature":`
+	e.post("/api/v1/dlq/replay", replay+`"x"}`).obj(http.StatusBadRequest)
+	e.post("/api/v1/dlq/replay", replay+quote(signature)+`}`).obj(http.StatusOK).is("matched", 2, "replayed", 1)
+	e.del(base+"&signature="+signature).obj(http.StatusOK).is("deleted", 1)
+	e.get(base).obj(http.StatusOK).is("totalCount", 1).list("messages")[0].is("transactionId", "b")
+}

@@ -16,11 +16,81 @@ test('dead letters are grouped by queue and by error', async ({ ui }) => {
   await expect(ui.row('Queues', 'orders')).toContainText('billing (4)');
   await ui.link('orders').click();
   const errors = ui.card('By error').getByRole('link');
-  await expect(errors).toHaveText([/^3timeout after 30 s/, /^1card declined/]);
+  await expect(errors).toHaveText([/^3timeout after # s/, /^1card declined/]);
   await errors.last().click();
   await expect(ui.column('Dead letters', 2)).toHaveText(['c1']);
   await errors.last().click();
   await expect(ui.rows('Dead letters')).toHaveCount(4);
+});
+
+/** Makes dead letters that have one error. */
+async function fail(broker, ids, error, group = 'billing') {
+  await broker.push('orders', 'customer-9', ids);
+  await broker.giveUp('orders', group, error);
+}
+
+test('an error selects what it counts, and not the errors that contain it', async ({ ui, broker }) => {
+  await fail(broker, ['e1', 'e2'], 'expired');
+  await fail(broker, ['a1', 'a2', 'a3'], 'API token expired');
+  await ui.open(LIST);
+  await ui.card('By error').getByRole('link', { name: /^2\s*expired/ }).click();
+  await expect(ui.column('Dead letters', 2)).toHaveText(['e2', 'e1']);
+  await ui.button('Delete all').click();
+  await expect(ui.dialog.getByRole('listitem')).toHaveText(['2 × expired']);
+  await ui.confirm('Delete');
+  expect(await broker.deadLetters('orders')).toEqual(['a1', 'a2', 'a3', 'c1', 't1', 't2', 't3']);
+});
+
+test('errors are counted over all dead letters, without their ids and stacks', async ({ ui, broker }) => {
+  await fail(broker, numbered('a', 400), 'TypeError: order 17 has no total\n    at pay (a.js:1:1)');
+  await fail(broker, numbered('b', 300), 'TypeError: order 4711 has no total\n    at ship (b.js:2:2)');
+  await fail(broker, numbered('c', 600), 'database is down');
+  await ui.open(LIST);
+  await expect(ui.card('By error').getByRole('link'))
+    .toHaveText([/^700TypeError: order # has no total/, /^600database is down/, /^3timeout/, /^1card/]);
+});
+
+test("an error among one group's dead letters stays within that group", async ({ ui, page, broker }) => {
+  await fail(broker, ['both'], 'card declined');
+  await broker.giveUp('orders', 'shipping', 'card declined');
+  await ui.open(LIST);
+  await page.getByLabel('Group', { exact: true }).fill('shipping');
+  await expect(ui.card('By error').getByRole('link')).toHaveText([/^1card declined/]);
+  await ui.card('By error').getByRole('link').click();
+  await expect(ui.card('By error').getByRole('link')).toHaveAttribute('aria-current', 'true');
+  await expect(ui.column('Dead letters', 4)).toHaveText(['shipping']);
+});
+
+test('a replay spares what fails after its dialog has opened, also if the form changes', async ({ ui, broker }) => {
+  await ui.open(LIST);
+  await ui.button('Replay all').click();
+  await expect(ui.dialog).toContainText('replays 4 dead letters');
+  await fail(broker, ['later'], 'card declined');
+  await ui.dialog.getByLabel('Every group').check();
+  await ui.confirm('Replay');
+  await expect(ui.toast).toHaveText('Replayed 4 dead letters.');
+  expect(await broker.deadLetters('orders')).toEqual(['later']);
+});
+
+test('the page of an old job leads to its dead letter alone', async ({ ui, page, broker }) => {
+  await broker.push('orders', 'customer-8', numbered('new', 60));
+  await broker.giveUp('orders', 'billing', 'card declined');
+  await ui.open('queues/orders/jobs/c1?partition=customer-8&group=billing');
+  await ui.link('Show the dead letter').click();
+  await expect(ui.dialog).toContainText('Dead letter “c1”');
+  await page.keyboard.press('Escape');
+  await expect(ui.column('Dead letters', 2)).toHaveText(['c1']);
+  await ui.link('Show all').click();
+  await expect(ui.main).toContainText('64 dead letters');
+});
+
+test('a tick ends when its row is no longer shown', async ({ ui, page }) => {
+  await ui.open(LIST);
+  await page.getByLabel('Select c1').check();
+  await page.getByLabel('Error contains').fill('timeout');
+  await expect(ui.rows('Dead letters')).toHaveCount(3);
+  await page.getByLabel('Error contains').fill('');
+  await expect(page.getByLabel('Select c1')).not.toBeChecked();
 });
 
 test('one is replayed as it is, and one is deleted', async ({ ui, broker }) => {

@@ -126,6 +126,21 @@ test('the command for a selection names no group if the queue has one', async ({
   expect((await broker.get('jobs/exports', { counts: true })).counts).toMatchObject({ waiting: 0, cancelled: 3 });
 });
 
+test('an action ends the selection, also of jobs that stay in the list', async ({ ui, page, broker }) => {
+  await broker.configure('mail', { delivery: 'parallel', retryDelay: 3_600_000 });
+  await broker.push('mail', 'Default', ['a', 'b', 'c']);
+  await broker.ack(await broker.pop('mail', 'mailer'), 'failed', 'broken');
+  await ui.open('queues/mail/jobs?state=retrying');
+  await page.getByLabel('Select a').check();
+  await page.getByLabel('Select b').check();
+  await ui.button('Retry the selection').click();
+  await ui.confirm('Retry');
+  await page.getByLabel('Select c').check();
+  await ui.button('Cancel the selection').click();
+  await ui.confirm('Cancel the job');
+  expect((await broker.get('jobs/mail', { counts: true })).counts).toMatchObject({ retrying: 2, cancelled: 1 });
+});
+
 test('a selection goes on after a refusal, and shows the result of each job', async ({ ui, page, broker }) => {
   ui.expectFailures(409);
   await broker.configure('mail');

@@ -54,6 +54,15 @@ test('cancelling many counts first, and spares later timers', async ({ ui, broke
   expect(await pending(broker)).toEqual(['bill-3', 'daily-1']);
 });
 
+test('cancelling many keeps the filters of the list', async ({ ui, page, broker }) => {
+  await ui.open('timers/mail');
+  await page.getByLabel('Key contains').fill('-1');
+  await expect(ui.rows('Timers')).toHaveCount(2);
+  await ui.button('Cancel many').click();
+  await ui.confirm('Remove the timers');
+  expect(await pending(broker)).toEqual(['bill-2']);
+});
+
 for (const [action, consequence] of [['Purge', 'push to the queue'], ['Delete', 'create the queue again']]) {
   test(`${action} names the timers that remain, and can cancel them`, async ({ ui, broker }) => {
     ui.expectFailures(404); // a poll of the queue may be under way

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -21,18 +22,40 @@ import (
 
 // The filters of dead letters, as the parameters of a route and as the details of an audit entry.
 const (
-	deadLetterParams  = httpx.Params("queue consumerGroup partition errorContains from:time to:time")
-	deadLetterDetails = "queue consumerGroup partition errorContains from to dryRun"
+	deadLetterParams  = httpx.Params("queue consumerGroup partition errorContains signature dlqId from:time to:time")
+	deadLetterDetails = "queue consumerGroup partition errorContains signature dlqId from to dryRun"
 )
 
 // readDeadLetterFilters reads the filters of a listing or a purge (docs/rules/rules.md, S6, A4).
 func readDeadLetterFilters(r *httpx.Request) deadletter.DeadLetterQuery {
 	q := &r.Query
-	return deadletter.DeadLetterQuery{
+	filter := deadletter.DeadLetterQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: q.Text("consumerGroup", ""),
 		Partition: q.Text("partition", ""), ErrorContains: string(q.Args.Peek("errorContains")),
 		From: q.Time("from", 0), To: q.Time("to", 0),
 	}
+	if name, reason := narrow(&filter, q.Text("signature", ""), q.Text("dlqId", "")); name != "" {
+		q.Reject(name, reason)
+	}
+	return filter
+}
+
+// narrow sets the filters that have a syntax, or says which of them is invalid. An empty text sets none.
+func narrow(filter *deadletter.DeadLetterQuery, signature, id string) (name, reason string) {
+	var err error
+	if signature != "" {
+		filter.Signature, err = strconv.ParseUint(signature, 16, 64)
+		if err != nil || filter.Signature == 0 || len(signature) != 16 {
+			return "signature", "must be 16 hexadecimal digits, as dlq-signatures lists them"
+		}
+	}
+	if id != "" {
+		filter.ID, err = queend.ParseID(id)
+		if err != nil || filter.ID.IsZero() {
+			return "dlqId", "must be the id of a dead letter"
+		}
+	}
+	return "", ""
 }
 
 var _ = Routes.Add("GET /api/v1/dlq", httpx.ReadOnly, httpx.Filtered, httpx.Answer("dlq", listDeadLetters),
@@ -227,7 +250,7 @@ var _ = Routes.Add("DELETE /api/v1/dlq", httpx.ReadWrite, httpx.Filtered, httpx.
 
 func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*wire.DeadLettersPurged, error) {
 	filter, dryRun := readDeadLetterFilters(r), r.Query.Flag("dryRun", false)
-	r.Query.RequireValues("consumerGroup", "partition", "errorContains", "from", "to")
+	r.Query.RequireValues("consumerGroup", "partition", "errorContains", "signature", "dlqId", "from", "to")
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
@@ -257,6 +280,8 @@ type bulkReplayBody struct {
 	Group     string      `json:"consumerGroup,omitempty" body:"filter"`
 	Partition string      `json:"partition,omitempty" body:"filter"`
 	Contains  httpx.Text  `json:"errorContains,omitempty" body:"filter"`
+	Signature string      `json:"signature,omitempty" body:"filter"`
+	ID        string      `json:"dlqId,omitempty" body:"filter"`
 	From      httpx.Time  `json:"from,omitempty" body:"filter"`
 	To        *httpx.Time `json:"to,omitempty" body:"filter"`
 	Limit     int64       `json:"limit,omitempty"`
@@ -281,6 +306,9 @@ func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBo
 	filter := deadletter.DeadLetterQuery{
 		Tenant: r.Tenant, Queue: body.Queue, Group: body.Group, Partition: body.Partition,
 		ErrorContains: string(body.Contains), From: int64(body.From), Limit: int(min(body.Limit, 1<<31-1)),
+	}
+	if name, reason := narrow(&filter, body.Signature, body.ID); name != "" {
+		return nil, httpx.Invalid(name + " " + reason)
 	}
 	if body.To != nil {
 		filter.To = httpx.TimeBound(int64(*body.To))

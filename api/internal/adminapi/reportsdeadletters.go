@@ -1,29 +1,29 @@
 package adminapi
 
 import (
-	"cmp"
 	"context"
-	"slices"
-	"strings"
+	"fmt"
 
-	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/wire"
 	"queend/internal/broker"
 	"queend/internal/queue/deadletter"
 )
 
-// deadLetterSample is how many of the newest dead letters a summary examines.
+// deadLetterSample is how many of the newest dead letters GET /api/v1/status examines, and the most errors that any
+// summary has.
 const deadLetterSample = 500
 
-// signature summarizes the dead letters that have the same error message.
+// signature summarizes the dead letters whose errors have one pattern.
 type signature struct {
-	Error  string       `json:"error"`
-	Count  int          `json:"count"`
-	First  wire.Instant `json:"firstSeen"`
-	Last   wire.Instant `json:"lastSeen"`
-	Groups int          `json:"groups"`
-	Sample string       `json:"sampleId"` // newest dead letter
+	Error     string       `json:"error"` // of the newest
+	Count     int          `json:"count"`
+	First     wire.Instant `json:"firstSeen"`
+	Last      wire.Instant `json:"lastSeen"`
+	Groups    int          `json:"groups"`
+	Sample    string       `json:"sampleId"` // newest dead letter
+	Signature string       `json:"signature"`
+	Pattern   string       `json:"pattern"`
 }
 
 // deadSummary describes the dead letters in GET /api/v1/status. Partitions is null if there are
@@ -39,48 +39,24 @@ const topErrors = 10
 
 // summarizeDeadLetters summarizes the dead letters of the queue in the query, or of all queues.
 func summarizeDeadLetters(ctx context.Context, r *httpx.Request) (deadSummary, error) {
-	page, err := sampleDeadLetters(ctx, r, r.Query.Optional("queue"))
-	if err != nil {
-		return deadSummary{}, err
+	query := deadletter.DeadLetterQuery{Tenant: r.Tenant, Queue: r.Query.Optional("queue"), Limit: topErrors}
+	sum, err := r.Broker.DeadLetters.Summarize(ctx, query, deadLetterSample)
+	s := deadSummary{Total: sum.Total, Top: signaturesOf(r.Clock(), sum.Errors)}
+	if sum.Examined == sum.Total {
+		s.Partitions = &sum.Partitions
 	}
-	partitions := map[queend.ID]bool{}
-	for i := range page.Letters {
-		partitions[page.Letters[i].PartitionUUID] = true
-	}
-	s := deadSummary{Total: page.Total, Top: signaturesOf(r.Clock(), page.Letters)}
-	if len(page.Letters) == page.Total {
-		s.Partitions = new(len(partitions))
-	}
-	s.Top = s.Top[:min(len(s.Top), topErrors)]
-	return s, nil
+	return s, err
 }
 
-func sampleDeadLetters(ctx context.Context, r *httpx.Request, queue *string) (deadletter.DeadLetterPage, error) {
-	return r.Broker.DeadLetters.DeadLetters(ctx,
-		deadletter.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
-}
-
-// signaturesOf groups dead letters, given newest first, by error. The most frequent comes first.
-func signaturesOf(clock broker.Clock, deadLetters []deadletter.DeadLetter) []signature {
-	index := map[string]int{}
-	groups := map[string]map[string]bool{}
-	out := []signature{}
-	for i := range deadLetters {
-		l := &deadLetters[i]
-		n, known := index[l.Error]
-		if !known {
-			n = len(out)
-			index[l.Error], groups[l.Error] = n, map[string]bool{}
-			out = append(out, signature{Error: l.Error, Last: httpx.InstantOf(clock, l.FailedAt), Sample: l.ID.String()})
+func signaturesOf(clock broker.Clock, kinds []deadletter.ErrorKind) []signature {
+	out := make([]signature, len(kinds))
+	for i, k := range kinds {
+		out[i] = signature{
+			Error: k.Error, Count: k.Count, First: httpx.InstantOf(clock, k.First), Last: httpx.InstantOf(clock, k.Last),
+			Groups: len(k.Groups), Sample: k.Newest.String(), Signature: fmt.Sprintf("%016x", k.Signature),
+			Pattern: k.Pattern,
 		}
-		out[n].Count++
-		out[n].First = httpx.InstantOf(clock, l.FailedAt)
-		groups[l.Error][l.Group] = true
-		out[n].Groups = len(groups[l.Error])
 	}
-	slices.SortStableFunc(out, func(x, y signature) int {
-		return cmp.Or(cmp.Compare(y.Count, x.Count), strings.Compare(x.Error, y.Error))
-	})
 	return out
 }
 
@@ -88,23 +64,25 @@ type signaturesPage struct {
 	Queue      string      `json:"queue"`
 	Total      int         `json:"total"`
 	Sampled    int         `json:"sampled"`
+	Distinct   int         `json:"distinct"`
 	Signatures []signature `json:"signatures"`
 }
 
 var _ = Routes.Add("GET /api/v1/analytics/dlq-signatures", httpx.ReadOnly, httpx.Filtered,
-	httpx.Answer("dlq signatures", deadLetterSignatures), httpx.Params("queue"))
+	httpx.Answer("dlq signatures", deadLetterSignatures), deadLetterParams+" limit:integer")
 
 func deadLetterSignatures(ctx context.Context, r *httpx.Request) (*signaturesPage, error) {
-	queue := r.Query.Optional("queue")
+	query := readDeadLetterFilters(r)
+	query.Limit = r.Query.Limit(deadLetterSample, deadLetterSample)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	if queue == nil {
+	if query.Queue == nil {
 		return nil, httpx.Invalid("queue required")
 	}
-	page, err := sampleDeadLetters(ctx, r, queue)
+	sum, err := r.Broker.DeadLetters.Summarize(ctx, query, 0)
 	if err != nil {
 		return nil, err
 	}
-	return &signaturesPage{*queue, page.Total, len(page.Letters), signaturesOf(r.Clock(), page.Letters)}, nil
+	return &signaturesPage{*query.Queue, sum.Total, sum.Examined, sum.Kinds, signaturesOf(r.Clock(), sum.Errors)}, nil
 }

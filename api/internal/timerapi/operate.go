@@ -27,14 +27,14 @@ func search(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 
 var _ = Routes.Add("POST /api/v1/resources/timers/:queue/cancel", httpx.AdminOnly, httpx.ByPath,
 	httpx.AnswerBody("timers", cancelMany), httpx.Strict|httpx.OptionalBody, httpx.FamilyTimers,
-	httpx.Audit{Action: "timer.purge", Details: "prefix before cancelled dryRun", Effect: "cancelled"})
+	httpx.Audit{Action: "timer.purge", Details: "prefix contains before cancelled dryRun", Effect: "cancelled"})
 
 // cancelMany cancels the selected timers of a queue (T30). Its route is not a DELETE of the queue's timers,
 // because the cancel of one timer would become that if its key were empty.
 func cancelMany(ctx context.Context, r *httpx.Request, body *wire.TimerSelection) (*wire.TimersCancelled, error) {
 	s := timer.Selection{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: body.Prefix, Before: (*int64)(body.Before),
-		DryRun: body.DryRun,
+		Contains: body.Contains, DryRun: body.DryRun,
 	}
 	res, err := r.Broker.Timers.CancelMany(ctx, s)
 	if err != nil {

@@ -16,8 +16,10 @@ type DeadLetterQuery struct {
 	Group         string
 	Partition     string // the name of the partition
 	ErrorContains string
-	From, To      int64 // time of failure in microseconds, To excluded; 0: unbounded
-	Limit, Offset int   // Limit 0 or less gives an empty page
+	Signature     uint64    // see ErrorKind
+	ID            queend.ID // of one dead letter
+	From, To      int64     // time of failure in microseconds, To excluded; 0: unbounded
+	Limit, Offset int       // Limit 0 or less gives an empty page
 }
 
 // DeadLetter is one dead letter as a client sees it (S6, A5).

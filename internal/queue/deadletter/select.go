@@ -24,7 +24,10 @@ type Selection struct {
 func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuery) (Selection, error) {
 	s := Selection{svc: svc, list: &svc.state.DeadLetterIndex.DeadLetterList}
 	s.From, s.to = svc.state.Clock.Steady(query.From), svc.state.Clock.Steady(query.To)
-	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
+	filter := state.DeadLetterFilter{
+		Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains,
+		Signature: query.Signature, ID: query.ID,
+	}
 	scope := engine.ScopeOf(ctx)
 	mayBePool := query.Partition != "" && state.IsPoolName(query.Partition)
 	var search *state.DeadLetterSearch
@@ -76,7 +79,10 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		if s.Filter.Queue == 0 {
 			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !scope.Allows(dl.Queue.Name) })
 		}
-		some, err := svc.keepByError(ctx, some, s.Filter.ErrorContains)
+		some, err := svc.keepBySignature(ctx, some, s.Filter.Signature)
+		if err == nil {
+			some, err = svc.keepByError(ctx, some, s.Filter.ErrorContains)
+		}
 		if err != nil {
 			return err
 		}
@@ -97,6 +103,9 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 // matches applies the parts of a filter that need no disk read.
 func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) bool {
 	if dl.Queue.Tenant != f.Tenant || f.Group != "" && dl.Group != f.Group {
+		return false
+	}
+	if !f.ID.IsZero() && dl.ID != f.ID {
 		return false
 	}
 	if f.Partition == "" {

@@ -2,18 +2,25 @@
 
 import { openAction } from '../components/dialog.js';
 import { editor, field, radios } from '../components/form.js';
-import { note } from '../components/page.js';
+import { code, note } from '../components/page.js';
 import { APIError, call, get, send } from '../lib/api.js';
+import { h } from '../lib/dom.js';
 import { clip, count, groupName, plural } from '../lib/format.js';
 import { compactJSON, indentedTokens, textOf, withPayload } from '../lib/rawjson.js';
 
-/** @typedef {{queue: string, consumerGroup?: string, partition?: string, errorContains?: string}} Filter */
+/**
+ * What a list of dead letters, its count and its actions all send to the broker.
+ * @typedef {{queue: string, consumerGroup?: string, partition?: string, errorContains?: string, signature?: string, dlqId?: string}} Filter
+ */
 
 /** The longest payload that can be edited, in characters. */
 const EDITABLE = 200_000;
 
 /** How many dead letters one request replays. */
 const STEP = 500;
+
+/** How many errors a dialog names. */
+const ERRORS = 5;
 
 /** @param {string} [group] */
 const audience = (group) => radios('Who gets it?', 'only', [
@@ -118,27 +125,41 @@ async function pinMatches(filter) {
   const [newest] = (await get('/api/v1/dlq', { ...filter, limit: 1 })).messages;
   if (!newest) throw new Error('No dead letter matches');
   const pinned = { ...filter, to: new Date(Date.parse(newest.failedAt) + 1).toISOString() };
-  const total = (await get('/api/v1/dlq', { ...pinned, limit: 1 })).totalCount;
+  const { total, distinct, signatures } = await get('/api/v1/analytics/dlq-signatures', { ...pinned, limit: ERRORS });
   const conditions = [
     filter.errorContains && ` whose error contains “${clip(filter.errorContains, 200)}”`,
     filter.consumerGroup && ` of “${groupName(filter.consumerGroup)}”`,
     filter.partition && ` from the partition “${filter.partition}”`,
   ];
-  return { pinned, total, text: `${plural(total, 'dead letter')} in “${filter.queue}”${conditions.filter(Boolean).join(',')}` };
+  const errors = h('ul', { 'aria-label': 'Their errors' },
+    signatures.map(({ count: n, pattern }) => h('li', {}, `${count(n)} × `, code(pattern || 'no error'))),
+    distinct > signatures.length && h('li', {}, `and ${plural(distinct - signatures.length, 'other error')}`));
+  const text = `${plural(total, 'dead letter')} in “${filter.queue}”${conditions.filter(Boolean).join(',')}`;
+  return { pinned, total, text, errors };
+}
+
+/**
+ * Returns pinMatches for one dialog, which keeps its first result while the user changes the form.
+ * @param {Filter} filter
+ */
+function pinOnce(filter) {
+  /** @type {Awaited<ReturnType<typeof pinMatches>> | undefined} */
+  let matches;
+  return async () => (matches ??= await pinMatches(filter));
 }
 
 /** @param {Filter} filter */
-export const replayMatches = (filter) => openAction({
+export const replayMatches = (filter, pin = pinOnce(filter)) => openAction({
   title: 'Replay all matches',
   bulk: true,
   fields: audience(),
   confirm: 'Replay',
   async plan({ only }) {
-    const { pinned, total, text } = await pinMatches(filter);
+    const { pinned, total, text, errors } = await pin();
     /** @param {number} limit */
     const replay = (limit) => call('post', '/api/v1/dlq/replay', {}, { ...pinned, onlyGroup: only !== '', limit });
     return {
-      effect: `This replays ${text}, the oldest first.`,
+      effect: [`This replays ${text}, the oldest first.`, errors],
       calls: [replay(total)],
       async run({ report, signal }) {
         // Those that cannot be replayed stay the oldest, so each request must reach past them.
@@ -160,10 +181,10 @@ export const deleteMatches = (filter) => openAction({
   confirm: 'Delete',
   danger: true,
   async plan() {
-    const { pinned, total, text } = await pinMatches(filter);
+    const { pinned, total, text, errors } = await pinMatches(filter);
     const request = call('delete', '/api/v1/dlq', pinned);
     return {
-      effect: `This deletes ${text}. It cannot be undone.`,
+      effect: [`This deletes ${text}. It cannot be undone.`, errors],
       calls: [request],
       run: async () => outcome('Deleted', (await send(request)).deleted, total),
     };

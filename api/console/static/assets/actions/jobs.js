@@ -116,8 +116,9 @@ function cancelOutcome({ state, groups }) {
 /**
  * @param {Job[]} selection
  * @param {string[]} groups those of the queue
+ * @param {() => void} [onRun]
  */
-export function cancelJobs(selection, groups) {
+export function cancelJobs(selection, groups, onRun) {
   const jobs = distinct(selection);
   const { group, state } = jobs[0];
   const verb = state === 'running' ? 'Asked the workers to stop' : 'Cancelled';
@@ -129,6 +130,7 @@ export function cancelJobs(selection, groups) {
     ]),
     confirm: jobs.length === 1 ? 'Cancel the job' : 'Cancel the jobs',
     dismiss: 'Close',
+    onRun,
     danger: true,
     async plan({ only }) {
       const calls = jobs.map((job) => request('cancel', job, only ? group : undefined));
@@ -155,8 +157,11 @@ function retryEffect({ state, group, deadLetterId }) {
   return `It is ${state}${state === 'failed' ? ' without a dead letter' : ''}, so the broker will refuse this.`;
 }
 
-/** @param {Job[]} selection */
-export function retryJobs(selection) {
+/**
+ * @param {Job[]} selection
+ * @param {() => void} [onRun]
+ */
+export function retryJobs(selection, onRun) {
   const jobs = distinct(selection);
   const early = jobs[0].state === 'scheduled';
   const verb = { 'Run now': 'Pushed', Wake: 'Woke', Retry: 'Retried' }[retryLabel(jobs[0])];
@@ -164,6 +169,7 @@ export function retryJobs(selection) {
   openAction({
     title: early ? `Run ${named(jobs)} now` : `${retryLabel(jobs[0])} ${named(jobs)}`,
     confirm: retryLabel(jobs[0]),
+    onRun,
     async plan() {
       // Dead letters are listed with the newest first, and their replays should keep their order.
       const ordered = jobs[0].deadLetterId ? jobs.toReversed() : jobs;

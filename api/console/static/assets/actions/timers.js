@@ -23,17 +23,21 @@ export const timersAndDelayed = (n) => (n === 1 ? '1 timer or delayed message' :
 
 /**
  * @param {string} queue
- * @param {string} searched the prefix that the form begins with
+ * @param {URLSearchParams} searched the filters of the list, with which the form begins
  */
 export const cancelTimers = (queue, searched) => openAction({
   title: `Cancel timers of “${queue}”`,
-  fields: field('Only keys that begin with', input('prefix', { value: searched }), 'Leave this empty to cancel all.'),
+  fields: [
+    field('Only keys that begin with', input('prefix', { value: searched.get('prefix') })),
+    field('Only keys that contain', input('contains', { value: searched.get('contains') }), 'Leave both empty to cancel all.'),
+  ],
   confirm: 'Remove the timers',
   danger: true,
-  async plan({ prefix }) {
+  async plan({ prefix, contains }) {
+    const selection = { prefix: prefix || undefined, contains: contains || undefined };
     /** @param {object} body */
     const cancel = (body) =>
-      call('post', '/api/v1/resources/timers/{queue}/cancel', { queue }, { prefix: prefix || undefined, ...body });
+      call('post', '/api/v1/resources/timers/{queue}/cancel', { queue }, { ...selection, ...body });
     const { cancelled, remaining, before } = await send(cancel({ dryRun: true }));
     const request = cancel({ before }); // this spares what is scheduled while the dialog is open
     return {

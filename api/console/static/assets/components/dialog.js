@@ -46,6 +46,7 @@ export function openDialog(label, content) {
  * @property {string} [dismiss] the label of the button that closes the dialog, where Cancel would mislead
  * @property {boolean} [danger] it destroys something
  * @property {boolean} [bulk] only its plan tells how much it affects
+ * @property {() => void} [onRun] is called when the user has confirmed
  * @property {(values: Record<string, string>) => Plan | Promise<Plan>} plan
  */
 
@@ -62,7 +63,7 @@ export class PartialFailure extends Error {
 }
 
 /** @param {Action} action */
-export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger, bulk, plan }) {
+export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger, bulk, onRun, plan }) {
   const effect = h('div', { class: 'effect', 'aria-live': 'polite' });
   const curl = h('div');
   const controls = h('fieldset', { class: 'stack' }, fields);
@@ -106,6 +107,7 @@ export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger,
     const bar = h('progress', { 'aria-label': 'Progress' });
     submit.disabled = controls.disabled = true;
     show(effect, [planned.effect, bar]);
+    onRun?.();
     try {
       toast(await planned.run({ signal: closed.signal, report: (value, max) => Object.assign(bar, { max, value }) }));
       dialog.close();

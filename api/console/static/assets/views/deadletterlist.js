@@ -7,25 +7,36 @@ import { button, card, code, errorStart, errorText, facts, link, when } from '..
 import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
+import { Ticks } from '../components/ticks.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, count, dateTime, groupName, groupNamed, plural } from '../lib/format.js';
-import { messageHref, setParams } from '../lib/route.js';
+import { href, messageHref, setParams } from '../lib/route.js';
 import { may } from '../lib/session.js';
-import { Source } from '../lib/source.js';
+import { refreshAll, Source } from '../lib/source.js';
+
+/**
+ * Returns the selection that the address of the page describes.
+ * @param {Page} page
+ * @param {string} queue
+ * @returns {import('../actions/deadletters.js').Filter}
+ */
+export function filterOf({ params }, queue) {
+  const { errorContains, signature, dlqId, partition, consumerGroup } = Object.fromEntries([...params].filter(([, value]) => value));
+  return { queue, errorContains, signature, dlqId, partition, consumerGroup: groupNamed(consumerGroup) };
+}
 
 /**
  * @param {Page} page
  * @param {string} queue
  */
 export function lettersCard(page, queue) {
-  /** The ids that are ticked. Only those that are also on the page count. @type {Set<string>} */
-  const ticked = new Set();
+  /** @type {Ticks<DeadLetter>} */
+  const ticks = new Ticks(({ id }) => id, () => source.redraw());
 
   const source = new Source(page, async (signal) => {
-    const { errorContains, consumerGroup, partition, offset } = Object.fromEntries(page.params);
-    const filter = { queue, errorContains: errorContains || undefined, consumerGroup: groupNamed(consumerGroup), partition: partition || undefined };
-    const found = await get('/api/v1/dlq', { ...filter, offset, limit: PAGE }, signal);
+    const filter = filterOf(page, queue);
+    const found = await get('/api/v1/dlq', { ...filter, offset: page.params.get('offset'), limit: PAGE }, signal);
     // The page of a job links to its dead letter.
     const linked = found.messages.find(({ id }) => id === page.params.get('show'));
     if (linked) showLetter(linked);
@@ -33,26 +44,12 @@ export function lettersCard(page, queue) {
     return { filter, ...found };
   }, 5);
 
-  /**
-   * @param {DeadLetter[]} letters
-   * @param {string} label
-   */
-  const tick = (letters, label) => h('input', {
-    type: 'checkbox',
-    'aria-label': label,
-    checked: letters.every(({ id }) => ticked.has(id)),
-    onchange({ target }) {
-      for (const { id } of letters) ticked[target.checked ? 'add' : 'delete'](id);
-      source.redraw();
-    },
-  });
-
   return card('Dead letters',
-    filters(page, source, [{ name: 'errorContains', label: 'Error contains' }, { name: 'consumerGroup', label: 'Group' }, { name: 'partition', label: 'Partition' }]),
+    filters(page, { refresh: refreshAll }, [{ name: 'errorContains', label: 'Error contains' }, { name: 'consumerGroup', label: 'Group' }, { name: 'partition', label: 'Partition' }]),
     source.view(({ filter, messages, totalCount }) => [
-      totalCount > 0 && bulkBar(filter, totalCount, messages.filter(({ id }) => ticked.has(id))),
+      totalCount > 0 && bulkBar(filter, totalCount, ticks.among(messages)),
       messages.length === 0 ? empty(totalCount > 0 ? 'This page is empty' : 'No dead letter matches') : table('Dead letters', messages, [
-        may('work') && { title: tick(messages, 'Select this page'), style: 'tick', cell: (l) => tick([l], `Select ${clip(l.transactionId, 100)}`) },
+        may('work') && { title: ticks.box(messages, 'Select this page'), style: 'tick', cell: (l) => ticks.box([l], `Select ${clip(l.transactionId, 100)}`) },
         { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
         { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
         { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
@@ -70,10 +67,14 @@ export function lettersCard(page, queue) {
  * @param {DeadLetter[]} selected
  */
 const bulkBar = (filter, total, selected) => h('div', { class: 'bulk-bar row' },
-  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, filter.errorContains ?? filter.consumerGroup ?? filter.partition ? 'matching dead letter' : 'dead letter')),
+  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, isNarrowed(filter) ? 'matching dead letter' : 'dead letter')),
+  isNarrowed(filter) && link(href(['dead-letters'], { queue: filter.queue }), 'Show all'),
   may('work') && (selected.length > 0
     ? [button('Replay the selection', () => replaySelection(selected), 'small primary'), button('Delete the selection', () => deleteSelection(selected), 'small danger')]
     : [button('Replay all', () => replayMatches(filter), 'small primary'), button('Delete all', () => deleteMatches(filter), 'small danger')]));
+
+/** @param {import('../actions/deadletters.js').Filter} filter */
+const isNarrowed = (filter) => Object.entries(filter).some(([name, value]) => name !== 'queue' && value !== undefined);
 
 /** @param {DeadLetter} l */
 function showLetter(l) {

@@ -9,7 +9,7 @@ import { h } from '../lib/dom.js';
 import { count, groupName, plural, relative } from '../lib/format.js';
 import { href, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
-import { lettersCard } from './deadletterlist.js';
+import { filterOf, lettersCard } from './deadletterlist.js';
 
 /** @param {Page} page */
 export function deadLettersView(page) {
@@ -42,25 +42,26 @@ function queuesCard(page) {
   }));
 }
 
-/** How many errors are listed, and how much of an error's text a filter uses. */
-const [ERRORS, FILTER_LENGTH] = [8, 300];
+/** How many errors are listed. */
+const ERRORS = 8;
 
 /**
+ * Returns the errors of the dead letters that the other filters of the page select. Each links to its own.
  * @param {Page} page
  * @param {string} queue
  */
 function errorsCard(page, queue) {
-  const source = new Source(page, (signal) => get('/api/v1/analytics/dlq-signatures', { queue }, signal), 10);
-  return source.extra(({ signatures, sampled, total }) => total > 0 && card('By error',
-    note([sampled < total && `Among the newest ${count(sampled)} of ${count(total)}. `, signatures.length > ERRORS && `The ${ERRORS} most frequent of ${plural(signatures.length, 'error')}.`]),
-    h('div', { class: 'errors' }, signatures.slice(0, ERRORS).map(({ error, count: n, lastSeen }) => {
-      const errorContains = Array.from(error.slice(0, 2 * FILTER_LENGTH)).slice(0, FILTER_LENGTH).join('').match(/[^\r\n]+/)?.[0];
-      const chosen = page.params.get('errorContains') === errorContains;
-      // An error without text gets no link, because an empty filter would choose all dead letters.
-      return h('a', { href: errorContains && href(['dead-letters'], { queue, errorContains: chosen ? null : errorContains }), 'aria-current': chosen && 'true' },
+  const source = new Source(page, (signal) =>
+    get('/api/v1/analytics/dlq-signatures', { ...filterOf(page, queue), signature: undefined, limit: ERRORS }, signal), 10);
+  return source.extra(({ signatures, distinct }) => distinct > 0 && card('By error',
+    note(distinct > ERRORS && `The ${ERRORS} most frequent of ${plural(distinct, 'error')}.`),
+    h('div', { class: 'errors' }, signatures.map(({ signature, pattern, count: n, lastSeen }) => {
+      const chosen = page.params.get('signature') === signature;
+      const params = { ...Object.fromEntries(page.params), offset: null, signature: chosen ? null : signature };
+      return h('a', { href: href(['dead-letters'], params), 'aria-current': chosen && 'true' },
         h('b', {}, count(n)),
         meter(n / signatures[0].count),
-        errorStart(error),
+        errorStart(pattern),
         note(`latest ${relative(lastSeen)}`));
     }))));
 }

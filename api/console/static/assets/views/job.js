@@ -128,7 +128,6 @@ function nextAttemptLabel({ state, attempts }) {
 function details(job, groups) {
   const { queue, group, message, timerKey, deadLetterId } = job;
   // Without its message, the job does not say under which partition and group its dead letter is filed.
-  const letters = { queue, partition: message?.partition, consumerGroup: message && group, show: deadLetterId };
   return facts([
     ['Id', code(clip(job.id, 1000))],
     ['Partition', job.partition],
@@ -143,7 +142,7 @@ function details(job, groups) {
     [nextAttemptLabel(job), moment(job.nextAttemptAt, upcoming)],
     ['Ended', moment(job.endedAt)],
     ['Message', message && link(messageHref(message), `${message.partition}, offset ${message.offset}`)],
-    ['Dead letter', deadLetterId && link(href(['dead-letters'], letters), 'Show the dead letter')],
+    ['Dead letter', deadLetterId && link(href(['dead-letters'], { queue, dlqId: deadLetterId, show: deadLetterId }), 'Show the dead letter')],
     ['Timer', timerKey && link(href(['timers', queue, timerKey]), 'Show the timer')],
   ]);
 }

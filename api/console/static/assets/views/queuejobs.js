@@ -7,6 +7,7 @@ import { button, card, errorStart, note, when, whenDue } from '../components/pag
 import { payloadLine } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, PAGE, table } from '../components/table.js';
+import { Ticks } from '../components/ticks.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, count, NONE } from '../lib/format.js';
@@ -29,8 +30,8 @@ const [SAMPLED, RARE] = [['completed', 'skipped', 'done'], ['skipped', 'done']];
  * @param {string} queue
  */
 export function jobsTab(page, queue) {
-  /** The keys of the jobs that are ticked. Only those that are also on the page count. @type {Set<string>} */
-  const ticked = new Set();
+  /** @type {Ticks<Job>} */
+  const ticks = new Ticks(keyOf, () => list.redraw());
   const payloadsOf = payloadCache();
 
   // Counting costs more than listing, and must not slow down the progress bars.
@@ -52,24 +53,10 @@ export function jobsTab(page, queue) {
   }, 2);
 
   function changeGroup() {
-    ticked.clear();
+    ticks.clear();
     void summary.refresh();
     void list.refresh();
   }
-
-  /**
-   * @param {Job[]} jobs
-   * @param {string} label
-   */
-  const tick = (jobs, label) => h('input', {
-    type: 'checkbox',
-    'aria-label': label,
-    checked: jobs.every((job) => ticked.has(keyOf(job))),
-    onchange({ target }) {
-      for (const job of jobs) ticked[target.checked ? 'add' : 'delete'](keyOf(job));
-      list.redraw();
-    },
-  });
 
   return card('Jobs',
     h('div', { class: 'row job-tools' }, summary.extra((of) => groupChooser(page, of, changeGroup)), idForm(queue)),
@@ -77,12 +64,12 @@ export function jobsTab(page, queue) {
     list.view(({ groups, state, jobs, next, payloads }) => {
       const open = may('work') ? jobs.filter((job) => canCancel(job) || canRetry(job)) : [];
       return [
-        bulkBar(state, open.filter((job) => ticked.has(keyOf(job))), groups),
+        bulkBar(state, ticks.among(open), groups, ticks),
         jobs.length === 0 ? noJobs(page, state, next) : table('Jobs', jobs, [
           open.length > 0 && {
-            title: tick(open, 'Select this page'),
+            title: ticks.box(open, 'Select this page'),
             style: 'tick',
-            cell: (job) => open.includes(job) && tick([job], `Select ${clip(job.id, 100)}`),
+            cell: (job) => open.includes(job) && ticks.box([job], `Select ${clip(job.id, 100)}`),
           },
           ...columns(state, jobs, payloads),
           (open.length > 0 || jobs.some((job) => job.cancelRequested)) && {
@@ -169,14 +156,15 @@ function stateTabs({ params }, queue, { counts = {}, countsPartial }) {
  * @param {string} state
  * @param {Job[]} selected
  * @param {string[]} groups
+ * @param {Ticks<Job>} ticks
  */
-const bulkBar = (state, selected, groups) => h('div', { class: 'bulk-bar row job-bar' },
+const bulkBar = (state, selected, groups, ticks) => h('div', { class: 'bulk-bar row job-bar' },
   selected.length === 0 ? note(JOB_STATES[state][2]) : [
     h('span', {}, `${count(selected.length)} selected`),
     selected.every(canRetry) && button(
       state === 'scheduled' ? 'Run the selection now' : `${retryLabel(selected[0])} the selection`,
-      () => retryJobs(selected), 'small primary'),
-    selected.every(canCancel) && button('Cancel the selection', () => cancelJobs(selected, groups), 'small danger'),
+      () => retryJobs(selected, () => ticks.clear()), 'small primary'),
+    selected.every(canCancel) && button('Cancel the selection', () => cancelJobs(selected, groups, () => ticks.clear()), 'small danger'),
   ]);
 
 /**

@@ -23,7 +23,7 @@ export const timersView = (page, queue) => [
     ? {
       title: `Timers of ${queue}`,
       trail: [['Timers', href(['timers'])], [queue, queueHref(queue)]],
-      actions: may('admin') && button('Cancel many', () => cancelTimers(queue, page.params.get('prefix') ?? ''), 'danger'),
+      actions: may('admin') && button('Cancel many', () => cancelTimers(queue, page.params), 'danger'),
     }
     : { title: 'Timers', beside: note('Messages that will be pushed later.') }),
   featureNotices(page),

@@ -1,0 +1,35 @@
+package deadletter
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"gotest.tools/v3/assert"
+)
+
+func TestA4_APatternLeavesOutIdsNumbersAndTheStack(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                  "",
+		"API token expired": "API token expired",
+		"\nTypeError: order 17 costs 3.50\r\n    at pay (a.js:1:2)": "TypeError: order # costs #",
+		"no user_42 or order-7 after 30s":                           "no user_# or order-# after #",
+		"job abcdefab-4bb6-7553-8000-b3a771e9764e is gone":          "job # is gone",
+		"dial tcp 10.0.0.7:5432: refused":                           "dial tcp #:#: refused",
+		"No such customer: cus_NffrFeUfNV2Hib":                      "No such customer: cus_#",
+		"S3ServiceException: sha256 of the utf8 text differs":       "S3ServiceException: sha256 of the utf8 text differs",
+		"Größe 12 fehlt":                                            "Größe # fehlt",
+	} {
+		assert.Equal(t, PatternOf(text), want)
+	}
+}
+
+func FuzzPattern(f *testing.F) {
+	f.Add("Error: order 17\n at x")
+	f.Add(strings.Repeat("é1", 400))
+	f.Fuzz(func(t *testing.T, text string) {
+		pattern := PatternOf(text)
+		assert.Assert(t, len(pattern) <= maxPatternBytes+len("…") && !strings.Contains(pattern, "\n"), "%q", pattern)
+		assert.Assert(t, utf8.ValidString(pattern) || !utf8.ValidString(text), "%q", pattern)
+	})
+}
