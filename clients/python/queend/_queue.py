@@ -8,7 +8,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar
 from . import _checks, _journal, _json, _runtime, _wire
 from ._messages import Timer, new_id
 from ._transport import Request, Transport, route
-from .errors import NotFound
+from .errors import Conflict, NotFound
 
 R = TypeVar("R")
 
