@@ -35,6 +35,7 @@ type rig struct {
 	stall    string // requests for a path with this text get no response, and do not reach the broker
 	upgrades bool   // the proxy allows them, and then misses the calls that are multiplexed
 	full     bool   // an ack with the text "large" gets 507
+	moves    int    // so many requests for a later page of a journal get 409
 	paths    []string
 }
 
@@ -60,7 +61,15 @@ func newRig(t *testing.T, env ...string) *rig {
 			r.lose = ""
 		}
 		full, stall := r.full, r.stall != "" && strings.Contains(req.URL.Path, r.stall)
+		moved := r.moves > 0 && req.URL.Query().Has("earlier")
+		if moved {
+			r.moves--
+		}
 		r.mu.Unlock()
+		if moved {
+			refuse(w, http.StatusConflict, "conflict", `{"error":"the journal has been moved"}`)
+			return
+		}
 		if stall {
 			<-t.Context().Done()
 			panic(http.ErrAbortHandler)
@@ -93,6 +102,14 @@ func (r *rig) setDiskFull(full bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.full = full
+}
+
+// moveJournals sets how many later pages of journals are refused, and returns the previous number.
+func (r *rig) moveJournals(times int) (left int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	left, r.moves = r.moves, times
+	return left
 }
 
 // open returns a client with its own connections, which no other test can close.

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 
@@ -32,13 +34,19 @@ func (c *Client) Journal(ctx context.Context, ref JobRef) (Journal, error) {
 	})
 }
 
-// joinPages reads the pages of a journal, which come from the newest to the oldest (W2).
+// joinPages reads the pages of a journal, which come from the newest to the oldest (W2). It begins again if the broker
+// has moved the journal between two of them.
 func joinPages(read func(earlier string) (Journal, error)) (Journal, error) {
 	whole, err := read("")
 	pages := [][]JournalEntry{whole.Entries}
 	for err == nil && whole.Earlier != "" {
 		var page Journal
 		page, err = read(whole.Earlier)
+		if isConflict(err) {
+			whole, err = read("")
+			pages = [][]JournalEntry{whole.Entries}
+			continue
+		}
 		pages, whole.Earlier = append(pages, page.Entries), page.Earlier
 	}
 	if err != nil {
@@ -49,6 +57,12 @@ func joinPages(read func(earlier string) (Journal, error)) (Journal, error) {
 		whole.Entries = slices.Concat(pages...)
 	}
 	return whole, nil
+}
+
+// isConflict reports whether the broker itself has responded with 409.
+func isConflict(err error) bool {
+	refusal, isResponse := errors.AsType[*Error](err)
+	return isResponse && !refusal.Foreign && refusal.Status == http.StatusConflict
 }
 
 // getBelowJob reads a route below that of a job. It leaves out the parameters that are empty.

@@ -134,11 +134,15 @@ func (p *replay) read() error {
 	parameters := map[string]string{"leaseId": hand.message.LeaseID, "from": numberText(int(p.journal.length))}
 	news, err := joinPages(func(earlier string) (page Journal, err error) {
 		parameters["earlier"] = earlier
+		var moved error
 		err = hand.insist(func(ctx context.Context) (err error) {
 			page, err = getBelowJob[Journal](ctx, hand.run.client, hand.ref(), "journal", parameters)
+			if earlier != "" && isConflict(err) { // only the 409 of a first page proves that the lease is lost
+				moved, err = err, nil
+			}
 			return err
 		})
-		return page, err
+		return page, cmp.Or(err, moved)
 	})
 	if err != nil {
 		p.broken = fmt.Errorf("reading the journal: %w", err)
@@ -168,7 +172,7 @@ func (hand *inHand) insist(request func(context.Context) error) error {
 		switch {
 		case err == nil:
 			return nil
-		case isOwn && refusal.Status == http.StatusConflict:
+		case isConflict(err):
 			hand.letGo.Store(true)
 			hand.stop(ErrLeaseLost)
 			return ErrLeaseLost

@@ -91,6 +91,9 @@ func (b *branch) begin(ctx context.Context, kind wire.EntryKind, name string) (*
 	entry, err := b.journal.steps[name], checkStepName(name)
 	if b.used[name] {
 		err = fmt.Errorf("the handler has used the name %q for two steps", name)
+		if kind == EntryWait {
+			err = fmt.Errorf("%w; to await an event again, give each wait its own EventOptions.Step", err)
+		}
 	} else if entry != nil && entry.Kind != kind {
 		err = fmt.Errorf("step %q is of the kind %q, but the journal has it as %q", name, kind, entry.Kind)
 	}

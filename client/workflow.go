@@ -18,13 +18,17 @@ type StepOption int
 // A [RetryAfter] is not recorded, nor is an error after the end of the step's context, as at a shutdown.
 const Catch StepOption = 1
 
-// StepError is the recorded error of a step with [Catch].
+// StepError is the recorded error of a step with [Catch]. It matches [ErrDeadLetter], so a handler that returns it
+// fails its job for good: each retry would get the same error.
 type StepError struct {
 	Step string
 	Text string // up to 8 KiB of the original error's text
 }
 
 func (e *StepError) Error() string { return fmt.Sprintf("step %q: %s", e.Step, e.Text) }
+
+// Is reports whether target is [ErrDeadLetter].
+func (e *StepError) Is(target error) bool { return target == ErrDeadLetter }
 
 // Step calls run and records its value in the journal of the job of a [Handler]. Each later delivery of the job gets
 // that value without calling run. ctx is the handler's context, or derives from it. A delivery may use a name only

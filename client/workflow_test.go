@@ -465,6 +465,16 @@ func TestChangedCodeStrandsNoJob(t *testing.T) {
 	w.hasRun("added")
 }
 
+func TestARecordedErrorThatTheHandlerReturnsFailsTheJobForGood(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(withRetries, "j")
+	w := r.runWorkflow(r.direct, ConsumeOptions{}, func(ctx context.Context, _ *workflow, _ Message) (any, error) {
+		return Step(ctx, "a", func(context.Context, string) (int, error) { return 0, errors.New("declined") }, Catch)
+	})
+	r.failsWith("j", `step "a": declined`)
+	r.equal(w.deliveries.Load(), int64(1))
+}
+
 func TestAMistakeOrALimitEndsInADeadLetterThatSaysSo(t *testing.T) {
 	r := newRig(t)
 	step := func(ctx context.Context, name string, value any) error {
@@ -482,6 +492,11 @@ func TestAMistakeOrALimitEndsInADeadLetterThatSaysSo(t *testing.T) {
 	}{
 		{`name "a" for two steps`, func(ctx context.Context) error {
 			return errors.Join(step(ctx, "a", 1), Sleep(ctx, "a", 0))
+		}},
+		{`name "a" for two steps; .*EventOptions.Step`, func(ctx context.Context) error {
+			_, _, first := Event[int](ctx, "a", EventOptions{Timeout: -1})
+			_, _, second := Event[int](ctx, "a", EventOptions{})
+			return errors.Join(first, second)
 		}},
 		{`1 to 256 bytes`, func(ctx context.Context) error { return step(ctx, "", 1) }},
 		{`no control character`, func(ctx context.Context) error { return step(ctx, "a\n", 1) }},
@@ -600,6 +615,32 @@ func TestALongJournalIsReadInPagesOnceAndThenOnlyWhatIsNew(t *testing.T) {
 	for i, entry := range entries {
 		r.equal(entry.Index, int64(i))
 	}
+}
+
+func TestAReadBeginsAgainIfTheJournalIsMovedBetweenTwoPages(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(nil, "j")
+	const steps = 20
+	large := func(context.Context, string) (string, error) { return strings.Repeat("x", 250_000), nil }
+	w := r.runWorkflow(r.proxied, ConsumeOptions{}, func(ctx context.Context, _ *workflow, _ Message) (any, error) {
+		for i := range steps {
+			if _, err := Step(ctx, fmt.Sprint(i), large); err != nil {
+				return nil, err
+			}
+		}
+		return nil, Sleep(ctx, "rest", time.Hour)
+	})
+	r.awaitState("j", JobSuspended)
+
+	r.moveJournals(2)
+	journal, err := r.proxied.Journal(t.Context(), jobRef("j"))
+	r.ok(err)
+	r.equal([]int{len(journal.Entries), r.moveJournals(2)}, []int{steps + 1, 0})
+
+	r.retry("j")
+	r.ends(jobRef("j"), JobCompleted, "")
+	r.ok(w.reported())
+	r.equal([]int{int(w.deliveries.Load()), r.moveJournals(0)}, []int{2, 0})
 }
 
 func TestAJournalTakesTenThousandSteps(t *testing.T) {
