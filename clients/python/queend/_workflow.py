@@ -130,17 +130,15 @@ class Workflow:
         return await self._answer_to(call)
 
     async def sleep(self, name: str, seconds: float) -> None:
-        _checks.seconds("the duration of a sleep", seconds, required=True)
-        members = {"kind": "sleep", "name": name, "delayMs": math.ceil(seconds * 1000)}
+        members = {"kind": "sleep", "name": name, "delayMs": _delay_ms("the duration of a sleep", seconds)}
         await self._wait(_Call("sleep", name, self._host.is_handler()), _json.encode(members))
 
     async def event(self, event: str, timeout: float | None, step: str | None) -> Event | None:
         _checks.text("the name of an event", event, required=True)
-        _checks.seconds("timeout", timeout)
         call = _Call("wait", event if step is None else step, self._host.is_handler(), event)
         members: dict[str, object] = {"kind": "wait", "name": call.name, "event": event}
         if timeout is not None:
-            members["delayMs"] = math.ceil(timeout * 1000)
+            members["delayMs"] = _delay_ms("timeout", timeout)
         taken: Event | None = await self._wait(call, _json.encode(members))
         return taken
 
@@ -212,7 +210,8 @@ class Workflow:
             limits = f"more than {MAX_NAME_BYTES} bytes or a control character"
             raise self._fail(DeadLetter(f"the name {name[:MAX_NAME_BYTES]!r} has {limits}"))
         if name in self._names:
-            raise self._fail(DeadLetter(f"the name {name!r} is used for two steps"))
+            advice = "; to await an event again, give each wait its own step=" if call.kind == "wait" else ""
+            raise self._fail(DeadLetter(f"the name {name!r} is used for two steps{advice}"))
         if recorded and recorded["kind"] != call.kind:
             raise self._fail(DeadLetter(f"the journal has {name!r} as {recorded['kind']!r}, and not as {call.kind!r}"))
         self._names[name] = False
@@ -473,7 +472,7 @@ class Workflow:
         request = Request(f"{self._path}/{departure.action}", "state", f"{self._fence},{departure.members[1:]}")
         try:
             await self._request(request, f"the job cannot {departure.action}")
-        except (DeadLetter, Stopped) as error:
+        except (DeadLetter, Refused, Stopped) as error:
             delivery.ending = False
             return error
         delivery.needs_ack = False
@@ -501,10 +500,19 @@ class Workflow:
             return self._failure
 
 
-async def _send(delivery: Delivery, request: Request, problem: str, proves_loss: bool) -> Any:
-    """Repeats a request for as long as the job should run, and raises DeadLetter or Stopped.
+def _delay_ms(name: str, seconds: float) -> int:
+    """Takes a negative time for one that has passed, as the time until a date is in the delivery after that date."""
+    if isinstance(seconds, int | float) and seconds < 0:
+        return 0
+    _checks.seconds(name, seconds, required=True)
+    return math.ceil(seconds * 1000)
 
-    Without proves_loss, a Conflict does not mean that the lease is lost, and is raised as it is.
+
+async def _send(delivery: Delivery, request: Request, problem: str, proves_loss: bool) -> Any:
+    """Repeats a request for as long as the job should run.
+
+    It raises DeadLetter or Stopped, or a refusal such as that of 403, which fails the attempt. Without proves_loss, a
+    Conflict does not mean that the lease is lost, and is raised as it is.
     """
     lease = delivery.lease
     while True:
@@ -532,6 +540,8 @@ async def _send(delivery: Delivery, request: Request, problem: str, proves_loss:
                 delivery.stop("lost")
             if delivery.stop_reason:
                 raise Stopped(f"job {delivery.id!r} should stop: {delivery.stop_reason}") from error
+            if isinstance(last, Refused) and status < 500:  # which would otherwise keep the job running for ever
+                raise type(last)(f"{problem}: {last}", status, last.code) from None
             log.warning("a request of job %r has failed, and is repeated: %s", delivery.id, error)
         await _runtime.pause(REPEAT_SECONDS)
 

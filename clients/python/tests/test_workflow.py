@@ -174,6 +174,41 @@ def test_a_step_outlasts_a_full_disk_and_is_handed_back_at_a_stop(jobs, proxy, w
     assert job.status(history=True).history[0].outcome == "postponed"
 
 
+@pytest.mark.parametrize(("route", "status"), [("/steps", 403), ("/steps", 404), ("/journal", 403), ("/suspend", 403)])
+def test_a_refusal_that_would_not_pass_fails_the_attempt_even_if_caught(jobs, proxy, work, kind, route, status):
+    async def handle(job):
+        with contextlib.suppress(Exception):
+            await job.step("a", str)
+            await job.sleep("b", HOUR)
+
+    proxy.serve = lambda path, body, forward: refusal(status) if route in path else forward()
+    work(queend.Client(proxy.url).jobs("jobs").worker(kind(handle)))
+    job = jobs.push(1)
+    reaches(job, "failed")
+    assert job.status().attempts == 2
+    assert f"responded with {status}" in job.status().error.partition("cannot")[2]
+
+
+def test_a_step_outlasts_the_403_and_404_of_a_proxy(jobs, proxy, work):
+    statuses = [403, 404]
+
+    def serve(path, body, forward):
+        return (statuses.pop(), b"", {}) if path.endswith("/steps") and statuses else forward()
+
+    proxy.serve = serve
+    work(queend.Client(proxy.url).jobs("jobs").worker(lambda job: job.step("a", lambda _: job.attempt)))
+    assert (jobs.push(1).result(20), statuses) == (1, [])
+
+
+def test_a_sleep_or_a_timeout_until_a_date_works_also_when_that_has_passed(jobs, work, kind):
+    async def handle(job):
+        await job.sleep("until", job.data - time.time())
+        return await job.event("late", timeout=job.data - time.time() - 1) or "over"
+
+    work(jobs.worker(kind(handle)))
+    assert [jobs.push(due).result(20) for due in (time.time() + 0.3, 0)] == ["over", "over"]
+
+
 def test_a_sleep_takes_no_place_meets_no_timeout_and_holds_up_no_stop(queend_broker, jobs, work, kind, caplog):
     async def handle(job):
         with contextlib.suppress(queend.Suspended if job.data == "catches" else Exception):
@@ -252,6 +287,9 @@ def test_a_misused_name_and_a_broken_limit_make_a_dead_letter_even_if_caught(job
                 case "twice":
                     await job.step("a", str)
                     await job.sleep("a", 1)
+                case "again":
+                    await job.event("a", timeout=0)
+                    await job.event("a")
                 case "kind":
                     await (job.step("a", str) if job.has("a") else job.sleep("a", 0.2))
                 case "long" | "line":
@@ -270,6 +308,7 @@ def test_a_misused_name_and_a_broken_limit_make_a_dead_letter_even_if_caught(job
 
     work(jobs.worker(kind(handle)))
     assert "the name 'a' is used for two steps" in dead_letter(jobs.push("twice"))
+    assert "give each wait its own step=" in dead_letter(jobs.push("again"))
     assert "the journal has 'a' as 'sleep'" in dead_letter(jobs.push("kind"))
     assert all("256 bytes or a control character" in dead_letter(jobs.push(data)) for data in ("long", "line"))
     assert "'a' cannot be recorded: the broker responded with 413" in dead_letter(jobs.push("large"))
@@ -444,7 +483,7 @@ def test_impossible_arguments_are_refused_before_anything_is_recorded(jobs, work
             lambda: job.step("", str),
             lambda: job.step("a", 1),
             lambda: job.sleep("b", "1s"),
-            lambda: job.event("c", timeout=-1),
+            lambda: job.event("c", timeout=float("nan")),
             lambda: job.children("d", [jobs.message(1, id="mine")]),
             lambda: job.children("e", [{"page": 1}]),
         ):

@@ -1,9 +1,9 @@
 // The durable steps, sleeps, events and children of one delivery (rule W4 of docs/rules/step-rules.md).
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { BOOLEAN, check, checkCount, checkOptions, FUNCTION, LIST, milliseconds, NAME, type Rules } from './check.js';
+import { BOOLEAN, check, checkCount, checkOptions, FUNCTION, LIST, NAME, type Rule, type Rules } from './check.js';
 import type { Request } from './connection.js';
-import { ChildFailed, DeadLetter, outcomeOf, QueendError, Refused, StepFailed, Stopped } from './errors.js';
+import { ChildFailed, DeadLetter, outcomeOf, OutcomeUnknown, QueendError, Refused, StepFailed, Stopped } from './errors.js';
 import type { Delivery, Owner } from './job.js';
 import { isBefore, Journal, type Moment, readJournal } from './journal.js';
 import { exact } from './json.js';
@@ -20,7 +20,7 @@ export interface StepOptions {
 }
 
 export interface EventOptions {
-  /** Counts from when the job first reaches the wait. */
+  /** Counts from when the job first reaches the wait. A negative one has passed. */
   timeoutMs?: number;
   /** The name of the wait, by default that of the event. A job that waits for one event again needs another. */
   step?: string;
@@ -34,7 +34,8 @@ export interface JobEvent<Value = unknown> {
   at: string;
 }
 
-const DURATION = milliseconds(Number.MAX_SAFE_INTEGER);
+// The time until a date is negative in the delivery that comes after that date.
+const DURATION: Rule = ['a number of milliseconds', (ms) => typeof ms === 'number' && ms <= Number.MAX_SAFE_INTEGER];
 const STEP: Rules<StepOptions> = { catch: BOOLEAN };
 const EVENT: Rules<EventOptions> = { timeoutMs: DURATION, step: NAME };
 
@@ -137,7 +138,7 @@ export class Workflow {
       checkCount(count, 2);
       check('the duration of a sleep', ms, DURATION);
       const call: Pending = { kind: 'sleep', name, resolve, reject };
-      if (this.#begin(call)) this.#await(call, JSON.stringify({ kind: 'sleep', name, delayMs: Math.ceil(ms) }));
+      if (this.#begin(call)) this.#await(call, JSON.stringify({ kind: 'sleep', name, delayMs: delayOf(ms) }));
     });
   }
 
@@ -148,7 +149,7 @@ export class Workflow {
       check('the name of an event', event, NAME);
       checkOptions(options, EVENT);
       const { step: name = event, timeoutMs } = options;
-      const delayMs = timeoutMs === undefined ? undefined : Math.ceil(timeoutMs);
+      const delayMs = timeoutMs === undefined ? undefined : delayOf(timeoutMs);
       const call: Pending = { kind: 'wait', name, event, resolve, reject };
       if (this.#begin(call)) this.#await(call, JSON.stringify({ kind: 'wait', name, event, delayMs }));
     });
@@ -233,7 +234,10 @@ export class Workflow {
       const limits = `more than ${MAX_NAME_BYTES} bytes or a control character`;
       throw this.#fail(new DeadLetter(`the name ${quote(name.slice(0, MAX_NAME_BYTES))} has ${limits}`));
     }
-    if (this.#names.has(name)) throw this.#fail(new DeadLetter(`the name ${quote(name)} is used for two steps`));
+    if (this.#names.has(name)) {
+      const advice = kind === 'wait' ? '; to await an event again, name each wait with the option step' : '';
+      throw this.#fail(new DeadLetter(`the name ${quote(name)} is used for two steps${advice}`));
+    }
     if (recorded && recorded.kind !== kind) {
       throw this.#fail(new DeadLetter(`the journal has ${quote(name)} as "${recorded.kind}", and not as "${kind}"`));
     }
@@ -460,8 +464,9 @@ export class Workflow {
   }
 
   /**
-   * Repeats a request for as long as the job should run, and throws DeadLetter or Stopped. Without provesLoss, a 409
-   * does not mean that the lease is lost, and is thrown as it is.
+   * Repeats a request for as long as the job should run. It throws DeadLetter or Stopped, or for a refusal such as 403
+   * an error that fails the attempt. Without provesLoss, a 409 does not mean that the lease is lost, and is thrown as
+   * it is.
    */
   async #send<T>({ path, body, has }: Request, problem: string, provesLoss = true): Promise<T> {
     const job = this.#job;
@@ -482,6 +487,8 @@ export class Workflow {
         if (job.isLost) job.stop(new Stopped('lost', { cause }));
         if (this.#owner.isStopping()) job.stop(new Stopped('shutdown', { cause }));
         if (job.stopped) throw job.stopped;
+        const refusal = lastingRefusal(cause); // which would otherwise keep the job running for ever
+        if (refusal) throw new Refused(`${problem}: ${refusal.message}`, refusal.status, refusal.code);
         this.#owner.report(cause, job);
         await pause(REPEAT_MS);
       }
@@ -500,6 +507,13 @@ export class Workflow {
 }
 
 const quote = (name: string) => JSON.stringify(name);
+const delayOf = (ms: number) => Math.max(Math.ceil(ms), 0);
+
+/** Returns the broker's refusal of the last attempt, unless that may pass, like a full disk or too many requests. */
+function lastingRefusal(error: unknown): Refused | undefined {
+  const last = error instanceof OutcomeUnknown ? error.cause : error;
+  return last instanceof Refused && last.status < 500 && ![408, 429].includes(last.status) ? last : undefined;
+}
 
 function valueOf({ name, value, error }: JournalEntry): unknown {
   if (error) throw new StepFailed(name!, error);

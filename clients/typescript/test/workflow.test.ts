@@ -121,6 +121,41 @@ test('a step outlasts a full disk, and is handed back if the worker stops meanwh
   assert.equal((await handle.status({ history: true })).history?.[0]?.outcome, 'postponed');
 });
 
+test('a refusal that would not pass fails the attempt, even if the handler catches it', async (t) => {
+  const rig = await run(t, async (job) => {
+    await job.step('a', () => 1).catch(() => {});
+    await job.sleep('b', HOUR).catch(() => {});
+  });
+  for (const [route, status] of [['/steps', 403], ['/steps', 404], ['/journal', 403], ['/suspend', 403]] as const) {
+    rig.intercept = (path, _, response) => path.includes(route) && refuse(response, status, 'refused');
+    const handle = await rig.queue.push(1);
+    await reaches(handle, 'failed');
+    rig.intercept = () => false;
+    const { attempts, error } = await handle.status();
+    assert.equal(attempts, 2);
+    assert.match(error!, new RegExp(`cannot .*responded with ${status}`));
+  }
+});
+
+test('a step outlasts the 403 and 404 of a proxy', async (t) => {
+  const rig = await run(t, (job) => job.step('a', () => job.attempt));
+  const statuses = [403, 404];
+  rig.intercept = (path, _, response) => {
+    return path.endsWith('/steps') && statuses.length > 0 && response.writeHead(statuses.pop()!).end();
+  };
+  assert.deepEqual([await (await rig.queue.push(1)).result(), statuses], [1, []]);
+});
+
+test('a sleep or a timeout until a date works also when that has passed', async (t) => {
+  const { queue } = await run(t, async (job) => {
+    const left = () => (job.data as number) - Date.now();
+    await job.sleep('until', left());
+    return await job.event('late', { timeoutMs: left() - 1000 }) ?? 'over';
+  });
+  assert.equal(await (await queue.push(Date.now() + 300)).result(), 'over');
+  assert.equal(await (await queue.push(0)).result(), 'over');
+});
+
 test('a sleep takes no place, meets no timeout, and holds up no stop', async (t) => {
   const { queend, broker, working, errors } = await start(t);
   const queue = queend.jobs('q');
@@ -194,6 +229,7 @@ test('a misused name and a broken limit make a dead letter, even if the handler 
   const { queue } = await run(t, async (job) => {
     const cases: Record<string, () => Promise<unknown>> = {
       twice: () => job.step('a', () => 1).then(() => job.sleep('a', 1)),
+      again: () => job.event('a', { timeoutMs: 0 }).then(() => job.event('a')),
       kind: () => (job.has('a') ? job.step('a', () => 1) : job.sleep('a', 100)),
       long: () => job.step('é'.repeat(129), assert.fail),
       line: () => job.step('a\nb', assert.fail),
@@ -207,6 +243,7 @@ test('a misused name and a broken limit make a dead letter, even if the handler 
     await cases[job.data as string]!().catch(() => {});
   });
   await assertDead(await queue.push('twice'), /the name "a" is used for two steps/);
+  await assertDead(await queue.push('again'), /two steps; .* the option step/);
   await assertDead(await queue.push('kind'), /the journal has "a" as "sleep"/);
   for (const data of ['long', 'line']) await assertDead(await queue.push(data), /256 bytes or a control character/);
   await assertDead(await queue.push('large'), /"a" cannot be recorded: .*413/);
@@ -423,10 +460,11 @@ test('impossible arguments are refused before anything is recorded', async (t) =
     job.step('a', 1 as never),
     job.step('b', () => 1, { cache: true } as never),
     job.sleep('c', '1s' as never),
+    job.sleep('c', NaN),
     job.event('d', { timeout: 1 } as never),
     job.children('e', [queue.message(1, { id: 'mine' })]),
     job.children('f', [{ data: 1 } as never]),
   ].map((call) => call.catch((error: Error) => error.name))));
   const handle = await queue.push(1);
-  assert.deepEqual([await handle.result(), await handle.journal()], [Array(7).fill('TypeError'), []]);
+  assert.deepEqual([await handle.result(), await handle.journal()], [Array(8).fill('TypeError'), []]);
 });
