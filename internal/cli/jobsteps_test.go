@@ -84,7 +84,8 @@ T wait approval for event "ok\u2028" until T -
 `
 	assert.Equal(t, s.plainLines("job steps q j"), timeline)
 	s.contains(s.plainLines("job show q j"),
-		"state suspended\n"+`waits for event "ok\u2028" until T`+"\nunused events 1\n", "\n\n"+timeline)
+		"state suspended\n"+`waits for event "ok\u2028" until T`+"\nunused events 1\n",
+		"next attempt T\n", "\n\n"+timeline)
 	s.contains(s.plainLines("job show q j -json"), `"state":"suspended"`, `"waitsFor":[{"index":9,`, `"unusedEvents":1`)
 	s.contains(s.plainLines("job steps q j -json"), `"value":"\u202e","status":"finished"`)
 	s.contains(s.plainLines("job list q"), "suspended 1\n")
@@ -154,6 +155,7 @@ func TestChildrenAreCountedAndListedByState(t *testing.T) {
 
 	s.contains(s.plainLines("job show q j"),
 		`waits for children "pack", 2 of 1200 ended`, "children 1198 waiting, 1 completed, 1 failed\n")
+	assert.Assert(t, !strings.Contains(s.do("job show q j"), "next attempt"), "no time ends the wait")
 	s.contains(s.plainLines("job show q j -json"), `"children":{"completed":1,"failed":1,"waiting":1198}`)
 	s.contains(s.plainLines("job children q j -state completed"), `completed "label\u009b"`)
 	s.contains(s.plainLines("job children q j -state failed"), `failed torn\u001b[2J`)

@@ -123,7 +123,9 @@ func (r *Remote) printJob(job *shownJob) {
 	row("created", job.CreatedAt)
 	row("started", job.StartedAt)
 	row("lease expires", job.LeaseExpiresAt)
-	row("next attempt", job.NextAttemptAt)
+	if !job.waitsWithoutEnd() {
+		row("next attempt", job.NextAttemptAt)
+	}
 	row("ended", job.EndedAt)
 	row("error", job.Error)
 	row("worker's error", job.LastError)

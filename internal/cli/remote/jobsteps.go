@@ -49,6 +49,13 @@ func (r *Remote) addJournal(job *shownJob, ref client.JobRef) error {
 	return err
 }
 
+// waitsWithoutEnd reports whether no time ends the waits of a suspended job. Its next attempt is then only the horizon
+// of timers, at which it is suspended again (W5).
+func (job *shownJob) waitsWithoutEnd() bool {
+	hasTime := func(wait timelineRow) bool { return wait.Until != 0 }
+	return job.State == client.JobSuspended && len(job.WaitsFor) > 0 && !slices.ContainsFunc(job.WaitsFor, hasTime)
+}
+
 // addJournalRows adds to the facts of job show.
 func (job *shownJob) addJournalRows(t *command.Table) {
 	if job.Parent.ID != "" {
