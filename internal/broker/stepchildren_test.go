@@ -177,6 +177,18 @@ func TestW7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
 	r.journal("a", "children:kids child:1:cancelled")
 }
 
+func TestW7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
+	r, child := newStepRig(t), kid("kids")
+	r.settings("kids", "delivery=parallel", "leaseTime=3600")
+	child.Options.TTLSeconds = 5
+	r.take("q").awaitChildren(child)
+	w := r.take("kids")
+	r.runFor(10 * state.Second)
+	w.end("failed", "")
+	r.take("q")
+	r.journal("a", "children:kids child:1:expired")
+}
+
 func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")
