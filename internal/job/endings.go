@@ -84,10 +84,10 @@ func (all *endings) Passed(p *state.Partition, from, end queend.Offset) {
 	}
 }
 
-// JobsChanged notes the runs of the jobs that are done.
+// JobsChanged notes the runs of the jobs that are done, or that may expire once their lease has ended.
 func (all *endings) JobsChanged(p *state.Partition, changes []state.JobSpan) {
 	for i := 0; i < len(changes) && all.state.HasPlacedRuns(); i++ {
-		if changes[i].Done {
+		if changes[i].Done || p.ExpiresFrom(changes[i].First) {
 			all.Passed(p, changes[i].First, changes[i].Last+1)
 		}
 	}
