@@ -21,8 +21,11 @@
 // history_test.go its attempts. QUEEND_JOBS=1 does this in all sequences. Further sequences of the third model use ids
 // again, with replace, delays, timers and new groups, and go on from restored backups (jobs_identity_test.go).
 //
-// A seventh of the sequences of both models erase partitions. Each erasure must end, and leave its payloads in no file.
-// QUEEND_ERASE=1 does this in all sequences.
+// The files runs_*_test.go check steps, suspensions, events and children against a fourth model, which has the state
+// and the journal of each job. A failure prints the requests of its seed.
+//
+// A seventh of the sequences of the first and the third model erase partitions. Each erasure must end, and leave its
+// payloads in no file. QUEEND_ERASE=1 does this in all sequences.
 //
 // The package contains only tests.
 //

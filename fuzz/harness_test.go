@@ -209,6 +209,11 @@ func (o restartOp) run(h *harness) error {
 		return err
 	}
 	h.last = nil
+	return h.reopen(o)
+}
+
+// reopen is the part of a restart that needs no model.
+func (h *harness) reopen(o restartOp) error {
 	if o.Crash {
 		from := h.dir()
 		h.used++
