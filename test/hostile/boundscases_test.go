@@ -68,8 +68,7 @@ var largestFilter = url.QueryEscape(strings.Repeat("data in ("+strings.Repeat("0
 func (s *loadedBroker) cases() []boundsCase {
 	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.sqsCases(),
 		s.popCases(), s.pushCases(), s.binaryCases(), s.jobCases(), s.stepCases(), s.ackCases(), s.atomicCases(),
-		s.letterCases(),
-		s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases(), s.ephemeralCases())
+		s.letterCases(), s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases(), s.ephemeralCases())
 }
 
 // clusterCases run on a single node, which refuses changes of the members. Only the digest depends on
