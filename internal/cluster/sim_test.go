@@ -42,6 +42,8 @@ import (
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simjobs_test.go       the jobs of a parallel queue
 //	simfollow_test.go     cancels, progress, results and timeouts of single jobs
+//	simruns_test.go       steps, suspensions, events and children
+//	simjournals_test.go   what their journals must hold
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
 //	simbucket_test.go     the bucket of the continuous backup, and its faults
@@ -181,6 +183,7 @@ func (s *sim) runSeed() {
 	stopClients()
 	s.awaitQuiet()
 	s.drain()
+	s.drainWorkflows()
 	s.do(s.auditClock)
 	for _, m := range s.members {
 		simPick(s, []func(){m.kill, m.stop})()
@@ -195,6 +198,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditReceipts)
 	s.do(s.auditJobs)
 	s.do(s.auditFollowed)
+	s.do(s.auditWorkflows)
 	if simErases(s.seed) {
 		s.do(s.auditErasures)
 	}
@@ -238,7 +242,7 @@ func (s *sim) drain() {
 			}
 		}
 	})
-	t := s.spawn(func() {
+	s.awaitDeliveries("messages are not delivered", func() {
 		for !s.delivered() {
 			if l := s.pop(s.request, simPick(s, simGroups), simMaxLease); l != nil {
 				s.ack(s.request, l, consume.Completed)
@@ -247,17 +251,22 @@ func (s *sim) drain() {
 			}
 		}
 	})
+}
+
+// awaitDeliveries runs a task that needs all leases to end.
+func (s *sim) awaitDeliveries(failure string, work func()) {
+	t := s.spawn(work)
 	ended := func() bool { return t.wake == nil }
 	// A leader that has moved the leases but not logged its step of the clock leaves them late by that
 	// step, which may be minutes.
 	if !s.runUntil(2*simMaxLease*time.Second, ended) {
-		s.require(s.reached[simCutTakeovers] > 0, "messages are not delivered, although all leases should have ended")
+		s.require(s.reached[simCutTakeovers] > 0, "%s, although all leases should have ended", failure)
 		s.reach("leases that ended minutes late")
 		for range s.reached[simCutTakeovers] {
 			s.now += 15 * time.Minute
 			s.runUntil(time.Second, ended)
 		}
-		s.await(simRecovery, "all messages are delivered", ended)
+		s.require(s.runUntil(simRecovery, ended), "%s", failure)
 	}
 }
 
@@ -270,7 +279,8 @@ var simMustReach = []string{
 	"claims under limits", "pops that a limit held", "keys paused", "messages expired", "messages filtered out",
 	"messages completed out of order", "timeouts changed", "messages redriven", "jobs settled out of order",
 	"jobs cancelled", "running jobs cancelled", "results stored", "progress reported", "lines logged",
-	"jobs timed out",
+	"jobs timed out", "steps recorded", "workers fenced", "events sent", "workflows suspended", "workflows completed",
+	"workflows cancelled", "children completed", "children failed", "children cancelled",
 	"erasures done", "members replaced", "members removed", "messages spooled", "answers maintenance",
 	"checkpoints with pages",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",

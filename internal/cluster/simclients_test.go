@@ -134,6 +134,7 @@ func (s *sim) startClients() (stop func()) {
 		s.do(s.createFilteredGroup)
 		s.do(s.createParallelQueue)
 		s.do(func() { s.createFollowedQueue(simRunLimit) })
+		s.do(s.createWorkflowQueue)
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
@@ -144,6 +145,7 @@ func (s *sim) startClients() (stop func()) {
 		every(400*time.Millisecond, s.useFilter)
 		every(300*time.Millisecond, s.useParallelQueue)
 		every(200*time.Millisecond, s.useFollowedQueue)
+		every(150*time.Millisecond, s.useWorkflows)
 	}
 	if simErases(s.seed) {
 		every(300*time.Millisecond, s.useErasures)

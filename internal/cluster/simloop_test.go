@@ -47,6 +47,7 @@ type sim struct {
 	receipts   simReceipts
 	jobs       []*simJobRecord
 	followed   []*simFollowedJob
+	workflows  []*simWorkflow
 	filtered   map[string]bool // the transaction ids that simFiltered has received
 	timers     []*simTimer
 	digests    simDigests
