@@ -364,6 +364,21 @@ func TestW8_ARetryResumesOrForgetsSteps(t *testing.T) {
 	r.runsInMemory(0)
 }
 
+func TestW8_AnExpiredJobKeepsItsJournalForItsDeadLetter(t *testing.T) {
+	r := newPoolRig(t, "onExpiry=deadLetter")
+	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 5 })
+	r.take("q").step("one", "1").end("failed", "")
+	r.runFor(10 * state.Second)
+	r.idle("q") // which makes the dead letter
+	r.runFor(state.Second)
+	r.retryJob("a")
+	w := r.take("q")
+	assert.Assert(t, w.Messages[0].Journal)
+	w.end("completed", "")
+	r.runsInMemory(0)
+	r.journal("a", "step:one=1")
+}
+
 func TestW8_ARestartKeepsOnlyTheEventsThatAreNotTaken(t *testing.T) {
 	r := newStepRig(t)
 	w := r.take("q").step("one", "1")
