@@ -206,9 +206,11 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 		x.report(run, v, &parent)
 	}
 	x.removeOrphanedTimer(run)
+	// The pop that passes an expired job makes its dead letter.
+	awaitsLetter := v.State == Expired && v.ending.Kind == 0 && x.State.Queues[run.QueueID].Options.FileExpired
 	switch {
 	case x.State.HasChildren(run.RunKey):
-	case v.DeadLetter.IsZero():
+	case v.DeadLetter.IsZero() && !awaitsLetter:
 		x.change(run).isGone = true
 	case run.HasParent():
 		x.change(run).Parent = state.Parent{}
