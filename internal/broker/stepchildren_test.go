@@ -189,6 +189,20 @@ func TestW7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
 	r.journal("a", "children:kids child:1:expired")
 }
 
+func TestW7_ACancelDoesNotOutlastTheRetryOfAFailedChild(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").awaitChildren(kid("kids"), kid("others"))
+	child := r.take("kids")
+	r.must(child.tryRecord(childrenOf(kid("before"))))
+	child.end("dlq", "")
+	r.cancel("", "a")
+	r.idle("before")
+	_, err := r.b.Jobs.Retry(r.Context(), child.held.Scope, child.held.Ref, nil)
+	r.must(err)
+	r.must(r.take("kids").tryRecord(childrenOf(kid("after"))))
+	r.take("after")
+}
+
 func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")
