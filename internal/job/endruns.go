@@ -212,8 +212,9 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case x.State.HasChildren(run.RunKey):
 	case v.DeadLetter.IsZero() && !awaitsLetter:
 		x.change(run).isGone = true
-	case run.HasParent():
-		x.change(run).Parent = state.Parent{}
+	case run.HasParent(): // after a retry it is a job of its own, whose new children no earlier cancel reaches
+		own := x.change(run)
+		own.Parent, own.Cancelled = state.Parent{}, false
 	}
 }
 
