@@ -221,7 +221,7 @@ func (c *workflowCampaign) audit() {
 		assert.NilError(c.t, ledger.checkOrder(order, result))
 	}
 	steps, repeated := ledger.counts()
-	c.t.Logf("%d workflows have the right results; %d of %d steps ran again after a kill had come before their record",
+	c.t.Logf("%d workflows have the right results; %d of %d steps were interrupted and repeated",
 		len(c.results), repeated, steps)
 	assert.Assert(c.t, repeated > 0, "no kill has interrupted a step")
 }
