@@ -156,7 +156,8 @@ func (p *runPlay) deleteQueue() error {
 		j.state, j.gone, j.cancelled, j.deadLetter = job.Cancelled, true, true, false
 	}
 	_, err := p.b.Admin.DeleteQueue(p.ctx, state.DefaultTenant, queue)
-	if err = cmp.Or(err, p.create(queue)); err != nil || len(jobs) == 0 {
+	err = cmp.Or(err, p.create(queue))
+	if err != nil || len(jobs) == 0 {
 		return err
 	}
 	return p.pushAs(queue, pick(p.Rand, jobs...).id)

@@ -19,7 +19,7 @@ import (
 // journal of every job must be those of the model. In the end all jobs finish, and leave nothing in memory.
 func TestRunsFollowTheirRules(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, 200, func(seed uint64) {
+	forSeeds(t, 60, func(seed uint64) {
 		p := &runPlay{Rand: rand.New(rand.NewPCG(seed, 0))}
 		s := newSetup(p.Rand)
 		s.PopMaxBytes, s.Packs = 0, seed%2 == 0

@@ -57,7 +57,8 @@ func (s *sim) observeJournal(w *simWorkflow, page *job.JournalPage, began time.D
 		}
 	}
 	s.check(written == page.Run.Written && ended == page.Run.ChildrenEnded && ended <= simChildren,
-		"W2: workflow %s has %q, written %d and childrenEnded %d", w.id, texts, page.Run.Written, page.Run.ChildrenEnded)
+		"W2: workflow %s has %q, written %d and childrenEnded %d",
+		w.id, texts, page.Run.Written, page.Run.ChildrenEnded)
 	for _, text := range w.toldBefore(began) {
 		s.check(slices.Contains(texts, text), "W3: workflow %s has lost %q, and has %q", w.id, text, texts)
 	}
@@ -84,7 +85,7 @@ func (s *sim) stateOfWorkflow(w *simWorkflow) (now job.State) {
 func (s *sim) finishWorkflows() {
 	for i := 0; i < len(s.workflows) && s.failure == ""; {
 		w := s.workflows[i]
-		if w.id == "" { // a child that was never pushed or delivered; its parent has ended, and auditWorkflows checks it
+		if w.id == "" { // a child that was never delivered, which the audit of its parent covers
 			i++
 			continue
 		}

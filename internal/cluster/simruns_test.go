@@ -79,7 +79,8 @@ func (s *sim) pushWorkflow() *simWorkflow {
 func (s *sim) requestOrConflict(what string, call simRequest) (succeeded, conflicts bool) {
 	outcome := s.request(what, func(ctx context.Context, b *simBroker) error {
 		err := call(ctx, b)
-		if conflicts = refusalCode(err) == engine.CodeConflict; conflicts {
+		conflicts = refusalCode(err) == engine.CodeConflict
+		if conflicts {
 			return nil
 		}
 		return err

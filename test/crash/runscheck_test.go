@@ -82,7 +82,8 @@ func (c *checker) readJournal(ref job.Ref) string {
 		}
 		entries = append(entries, text)
 	}
-	if first := slices.IndexFunc(page.Entries, func(x journal.Entry) bool { return x.Kind == journal.Child }); first >= 0 {
+	first := slices.IndexFunc(page.Entries, func(x journal.Entry) bool { return x.Kind == journal.Child })
+	if first >= 0 {
 		slices.Sort(entries[first:])
 	}
 	return strings.Join(entries, " ")
