@@ -177,6 +177,32 @@ func TestW7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
 	r.journal("a", "children:kids child:1:cancelled")
 }
 
+func TestW7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
+	r, child := newStepRig(t), kid("kids")
+	r.settings("kids", "delivery=parallel", "leaseTime=3600")
+	child.Options.TTLSeconds = 5
+	r.take("q").awaitChildren(child)
+	w := r.take("kids")
+	r.runFor(10 * state.Second)
+	w.end("failed", "")
+	r.take("q")
+	r.journal("a", "children:kids child:1:expired")
+}
+
+func TestW7_ACancelDoesNotOutlastTheRetryOfAFailedChild(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").awaitChildren(kid("kids"), kid("others"))
+	child := r.take("kids")
+	r.must(child.tryRecord(childrenOf(kid("before"))))
+	child.end("dlq", "")
+	r.cancel("", "a")
+	r.idle("before")
+	_, err := r.b.Jobs.Retry(r.Context(), child.held.Scope, child.held.Ref, nil)
+	r.must(err)
+	r.must(r.take("kids").tryRecord(childrenOf(kid("after"))))
+	r.take("after")
+}
+
 func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")

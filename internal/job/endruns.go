@@ -220,8 +220,9 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case x.State.HasChildren(run.RunKey):
 	case !v.mayResume():
 		x.change(run).isGone = true
-	case run.HasParent():
-		x.change(run).Parent = state.Parent{}
+	case run.HasParent(): // after a retry it is a job of its own, whose new children no earlier cancel reaches
+		own := x.change(run)
+		own.Parent, own.Cancelled = state.Parent{}, false
 	}
 }
 
