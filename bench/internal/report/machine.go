@@ -56,7 +56,7 @@ func DescribeMachine(dir, binary string, args []string, quick bool) MachineLine 
 	m.FileSys = fileSystem(dir)
 	m.SyncUS = syncTime(dir)
 	m.Versions["go"] = runtime.Version()
-	m.Versions["queend"] = firstLine(binary, "-version")
+	m.Versions["queend"] = firstLine(binary, "version")
 	if product, path := peers.RedisProgram(); path != "" {
 		m.Versions[strings.ToLower(product)] = firstLine(path, "--version")
 	}
