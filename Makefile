@@ -239,7 +239,7 @@ lint-clients: clients examples/node_modules bench/node/node_modules ## check the
 	set -e; for dir in clients/python bench/python; do ( cd $$dir; \
 	  $(PYTHON) -m ruff check --no-cache; $(PYTHON) -m mypy --cache-dir /dev/null ); done
 
-api/console/node_modules examples/node_modules bench/node/node_modules $(TYPESCRIPT)/node_modules: %/node_modules: %/package-lock.json
+api/console/node_modules examples/node_modules bench/node/node_modules bench/node/engines/node_modules $(TYPESCRIPT)/node_modules: %/node_modules: %/package-lock.json
 	cd $* && npm ci --ignore-scripts
 	touch $@
 
@@ -313,7 +313,7 @@ define build-before
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
 endef
 
-bench: deps-bench build bench-tool ## run the benchmarks that need one node and little disk, or ROWS; results go to bench-report
+bench: deps-bench deps-bench-engines build bench-tool ## run the benchmarks that need one node and little disk, or ROWS; results go to bench-report
 	$(if $(BEFORE),$(call build-before,$(BEFORE)))
 	./bin/bench run -rows "$(ROWS)" $(if $(BEFORE),-before bin/queend-before) -out "bench-report/$(ROWS)" -limit 3h
 
@@ -483,3 +483,7 @@ deps-bench:
 	  echo "redis-server or postgresql is missing: the report will list it as not measured"
 	@$(MAKE) -s bench/node/node_modules $(TYPESCRIPT)/dist || echo "BullMQ is missing: the report will list it as not measured"
 	@$(MAKE) -s bin/bench-python || echo "Celery is missing: the report will list it as not measured"
+
+# Restate and DBOS take 260 MB, so only make bench installs them.
+deps-bench-engines:
+	@$(MAKE) -s bench/node/engines/node_modules || echo "Restate and DBOS are missing: the report will list them as not measured"

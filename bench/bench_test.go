@@ -123,6 +123,17 @@ func TestCallsArePickedByPattern(t *testing.T) {
 	}
 }
 
+// A wrong result voids a row. The systems that are not installed are reported as missing.
+func TestRowsOfStepsAndChildren(t *testing.T) {
+	rows := "steps,steps-children,steps-long,steps-wide,steps-sleeping"
+	out := benchAlways(t, "run", "-quick", "-rows", rows, "-node", "node")
+	for _, want := range []string{"against DBOS", "against Restate", "rss_bytes_per_job", "added_cpu_pct"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
 func TestRowsOfParallelDelivery(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "jobs-cost,jobs-million")
 	for _, want := range []string{"an hour | <= 0 | 0 | met |", "flight | <= 1 | 1 | met |", "rss_bytes_per_job"} {

@@ -4,7 +4,10 @@ import { deepStrictEqual as equal } from 'node:assert';
 import { randomUUID } from 'node:crypto';
 import { FlowProducer, Queue, QueueEvents, UnrecoverableError, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
-import { batch, cached, counter, data, fail, HOUR_MS, increments, key, round, YEARLY } from './round.mjs';
+import {
+  batch, cached, counter, countUp, data, fail, hasCountedUp, HOUR_MS, increments, jobByJob, key, round, STEPS, sum,
+  sumOfChildren, YEARLY,
+} from './round.mjs';
 
 /** @typedef {import('bullmq').Job<import('./round.mjs').Data>} Job */
 
@@ -63,13 +66,28 @@ export function connect(address) {
   const waitsIn = async (n, queue) => equal((await queue.getJob(key(n)))?.data, data(n));
 
   /** @type {QueueEvents} */
-  let events; // it listens only during its row, because it reads the events of all jobs
+  let events; // it listens only during the rows that wait for results, because it reads the events of all jobs
+  /** @param {number} n */
+  const resultOf = async (n) => (await push(n)).waitUntilFinished(events);
+  /** @param {number} n */
+  async function resultOfFlow(n) {
+    const children = batch(n).map((data) => ({ queueName: round.next, name: 'job', data }));
+    const { job } = await flows.add({ queueName: round.queue, name: 'job', data: data(n), children });
+    return job.waitUntilFinished(events);
+  }
+  /** Stores the value of each step in the job's data, where a retry would find it. @param {Job} job */
+  const takeSteps = (job) => countUp(job.data.n, STEPS, async (name, run) => {
+    const value = await run();
+    await job.updateData({ ...job.data, [name]: value });
+    return value;
+  });
 
   return {
     setup: `${new Queue('version', { connection }).metaValues.version} over ioredis with their defaults`,
-    work(handle, concurrency) {
-      const worker = new Worker(round.queue, async (job) => handle(job), { connection, concurrency }).on('error', fail);
-      if (round.call !== 'result') return () => worker.close();
+    work(handle, concurrency, queue = round.queue) {
+      const worker = new Worker(queue, async (job) => handle(job), { connection, concurrency }).on('error', fail);
+      const isAwaited = queue === round.queue && ['result', 'steps', 'child'].includes(round.call);
+      if (!isAwaited) return () => worker.close();
       events = new QueueEvents(round.queue, { connection, lastEventId: '0' }).on('error', fail);
       jobs().setMaxListeners(0); // each wait adds one
       return () => Promise.all([worker.close(), events.close()]);
@@ -111,8 +129,14 @@ export function connect(address) {
       'work-fail': { before: push, work: giveUp, check: is('failed') },
       'result': {
         beside: (job) => ({ n: job.data.n }),
-        call: async (n) => (await push(n)).waitUntilFinished(events),
+        call: resultOf,
         check: (n, result) => equal(result, { n }),
+      },
+      'steps': { apart: true, beside: takeSteps, call: resultOf, check: hasCountedUp },
+      'child': {
+        ...jobByJob(resultOfFlow, sumOfChildren),
+        beside: async (job) => sum(Object.values(await job.getChildrenValues())),
+        child: (job) => job.data.n,
       },
       'status': {
         reads: true,

@@ -1,17 +1,19 @@
-// Makes the calls of a client library for the benchmark program: node driver.mjs queend|bullmq HOST:PORT
+// Makes the calls of a client library for the benchmark program: node driver.mjs MODULE HOST:PORT
 //
-// The package comment of ../internal/driver describes the protocol, and the rows in queend.mjs and bullmq.mjs.
+// The package comment of ../internal/driver describes the protocol, and the rows in modules such as queend.mjs.
 
 import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 import { fail, round } from './round.mjs';
 
 const PREPARERS = 256;
+const CHILDREN_AT_ONCE = 100;
 
 process.on('uncaughtException', fail); // which prints the message first, and not the source
 
 const [name, address] = process.argv.slice(2);
-const library = (await (name === 'bullmq' ? import('./bullmq.mjs') : import('./queend.mjs'))).connect(address);
+/** @type {import('./round.mjs').Library<any>} */
+const library = await (await import(`./${name}.mjs`)).connect(address);
 
 /**
  * Calls a function with each number below count, from a number of callers.
@@ -62,13 +64,14 @@ async function drain(handle, count, concurrency) {
 }
 
 /** Yields the response to each step of a round. @param {import('./round.mjs').Row<any>} row */
-async function* steps({ before, given, choose, beside, call, work, check, reads, bulk }) {
+async function* steps({ before, given, choose, beside, child, call, work, check, reads, bulk }) {
   const { count, callers, sample } = round;
   const stored = reads ? sample : count;
   let values = before ? await each(stored, PREPARERS, before) : [];
   if (given) await drain(given, stored, PREPARERS);
   if (choose) values = await each(stored, PREPARERS, (n) => choose(values[n]));
   const stop = beside && library.work(beside, callers);
+  const stopChildren = child && library.work(child, CHILDREN_AT_ONCE, round.next);
   yield {};
 
   if (work) {
@@ -84,6 +87,7 @@ async function* steps({ before, given, choose, beside, call, work, check, reads,
   }
 
   await stop?.();
+  await stopChildren?.();
   const checked = Math.min(sample, count);
   await each(checked, PREPARERS, (i) => {
     const n = Math.floor(i * (count - 1) / (checked - 1));
@@ -94,7 +98,9 @@ async function* steps({ before, given, choose, beside, call, work, check, reads,
 
 const setup = `Node.js ${process.version}, ${library.setup}`;
 const calls = Object.keys(library.rows);
-console.log(JSON.stringify({ setup, calls, bulk: calls.filter((call) => library.rows[call].bulk) }));
+/** @param {'bulk' | 'apart'} flag */
+const having = (flag) => calls.filter((call) => library.rows[call][flag]);
+console.log(JSON.stringify({ setup, calls, bulk: having('bulk'), apart: having('apart') }));
 let current;
 for await (const line of createInterface({ input: process.stdin })) {
   const request = JSON.parse(line);

@@ -2,10 +2,15 @@
 
 import { deepStrictEqual as equal, rejects } from 'node:assert';
 import { DeadLetter, Queend } from '../../clients/typescript/dist/esm/index.js';
-import { batch, cached, counter, data, fail, HOUR_MS, increments, key, round, YEARLY } from './round.mjs';
+import {
+  batch, cached, counter, countUp, data, fail, hasCountedUp, HOUR_MS, increments, jobByJob, key, round, STEPS, sum,
+  sumOfChildren, YEARLY,
+} from './round.mjs';
 
 /** @typedef {import('../../clients/typescript/dist/esm/index.js').JobHandle} Handle */
 /** @typedef {import('../../clients/typescript/dist/esm/index.js').Job<import('./round.mjs').Data>} Job */
+
+const CHILDREN_IN_A_CALL = 10_000; // the broker's limit
 
 /** @param {string} address @returns {import('./round.mjs').Library<Job>} */
 export function connect(address) {
@@ -53,12 +58,23 @@ export function connect(address) {
     for await (const one of all) if (page.push(one) === round.batch) break;
     return page.length;
   }
+  /** @param {number} n */
+  const resultOf = async (n) => (await forWorker(n)).result();
+  /** @param {Job} job @param {number} count */
+  const takeSteps = (job, count) => countUp(job.data.n, count, (name, run) => job.step(name, run));
+  /** @param {Job} job */
+  async function addUpChildren(job) {
+    const messages = batch(job.data.n).map((data) => next().message(data));
+    const calls = [];
+    while (messages.length) calls.push(job.children(`part ${calls.length}`, messages.splice(0, CHILDREN_IN_A_CALL)));
+    return sum(/** @type {number[]} */ ((await Promise.all(calls)).flat()));
+  }
 
   return {
     setup: 'clients/typescript with its defaults',
-    work(handle, concurrency) {
+    work(handle, concurrency, queue = round.queue) {
       const onError = (/** @type {unknown} */ error) => error instanceof DeadLetter || fail(error);
-      const worker = jobs().work((job) => handle(/** @type {Job} */ (job)), { concurrency, onError });
+      const worker = named(queue).work((job) => handle(/** @type {Job} */ (job)), { concurrency, onError });
       return () => worker.stop();
     },
     rows: {
@@ -98,9 +114,12 @@ export function connect(address) {
       'work-fail': { before: forWorker, work: giveUp, check: is('failed') },
       'result': {
         beside: (job) => ({ n: job.data.n }),
-        call: async (n) => (await forWorker(n)).result(),
+        call: resultOf,
         check: (n, result) => equal(result, { n }),
       },
+      'steps': { apart: true, beside: (job) => takeSteps(job, STEPS), call: resultOf, check: hasCountedUp },
+      'step': { ...jobByJob(resultOf, (n) => n + round.batch), beside: (job) => takeSteps(job, round.batch) },
+      'child': { ...jobByJob(resultOf, sumOfChildren), beside: addUpChildren, child: (job) => job.data.n },
       'status': {
         reads: true,
         before: push,

@@ -1,5 +1,6 @@
-// What the rows of both libraries share.
+// What the rows of all libraries share.
 
+import { deepStrictEqual as equal } from 'node:assert';
 import { randomBytes } from 'node:crypto';
 
 /** @typedef {{ n: number, text: string }} Data */
@@ -16,11 +17,13 @@ import { randomBytes } from 'node:crypto';
  * @property {Handler<Job>} [given]
  * @property {(before: any) => unknown} [choose]
  * @property {Handler<Job>} [beside]
+ * @property {Handler<Job>} [child]
  * @property {(n: number, before: any) => unknown} [call]
  * @property {Handler<Job>} [work]
  * @property {(n: number, returned: any) => unknown} check
  * @property {boolean} [reads]
  * @property {boolean} [bulk]
+ * @property {boolean} [apart]
  */
 
 /**
@@ -28,7 +31,7 @@ import { randomBytes } from 'node:crypto';
  * @typedef {object} Library
  * @property {string} setup
  * @property {Record<string, Row<Job>>} rows
- * @property {(handle: Handler<Job>, concurrency: number) => () => Promise<unknown>} work
+ * @property {(handle: Handler<Job>, concurrency: number, queue?: string) => () => Promise<unknown>} work
  *   starts a worker, and returns a function that stops it and waits for its acks
  */
 
@@ -55,6 +58,50 @@ export const batch = (n) => Array.from({ length: round.batch }, (_, i) => data(n
 
 /** Returns the id, key or lock of a call. @param {number} n */
 export const key = (n) => round.prefix + n;
+
+/** The steps of a run in the row `steps`. */
+export const STEPS = 5;
+
+/**
+ * Runs steps one after the other, each of which adds 1 to the value of the last, and returns the final value.
+ * @param {number} value @param {number} count
+ * @param {(name: string, run: () => Promise<number>) => PromiseLike<number>} step
+ */
+export async function countUp(value, count, step) {
+  for (let i = 0; i < count; i++) value = await step(`step ${i}`, async () => value + 1);
+  return value;
+}
+
+/** @param {number} n @param {unknown} result */
+export const hasCountedUp = (n, result) => equal(result, n + STEPS);
+
+/** @param {number[]} numbers */
+export const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+
+/** Returns the result of a parent, whose children each return their number. @param {number} n */
+export const sumOfChildren = (n) => round.batch * (n * round.batch + (round.batch - 1) / 2);
+
+/**
+ * Returns a bulk row whose figures count steps or children. It runs jobs with round.batch of them, one after the other.
+ * @param {(n: number) => Promise<unknown>} run returns the result of a job
+ * @param {(n: number) => unknown} expected
+ */
+export function jobByJob(run, expected) {
+  /** @type {unknown[]} */
+  const results = [];
+  return {
+    apart: true,
+    bulk: true,
+    async call() {
+      for (let n = 0; n < round.count / round.batch; n++) results[n] = await run(n);
+    },
+    /** @param {number} part */
+    check(part) {
+      const n = Math.floor(part / round.batch);
+      equal(results[n], expected(n));
+    },
+  };
+}
 
 /** The increments of a round are spread over this many counters. */
 const COUNTERS = 100;

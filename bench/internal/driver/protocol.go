@@ -18,6 +18,7 @@
 //	given   is the handler of a worker that runs the jobs of before, as a part of the preparation
 //	choose  replaces what before has returned, once that worker has finished (only for Node.js)
 //	beside  is the handler of a worker that runs during the calls
+//	child   is the handler of another such worker, for the queue Round.Next (only for Node.js)
 //	call    is the measured call, which gets what before has returned
 //	work    is the handler of a measured worker, in the place of call; each job must reach it exactly once
 //	check   gets what call has returned, or else what before has, and fails unless the call had its effect
@@ -30,7 +31,8 @@ package driver
 type Hello struct {
 	Setup string   `json:"setup"` // the versions and the settings of the library
 	Calls []string `json:"calls"`
-	Bulk  []string `json:"bulk,omitempty"` // those that are made once, for all jobs of a round
+	Bulk  []string `json:"bulk,omitempty"`  // those that are made once, for all jobs of a round
+	Apart []string `json:"apart,omitempty"` // those that are measured only if they are named in full
 }
 
 // Round describes the calls of one round.
@@ -39,12 +41,12 @@ type Round struct {
 	Callers int    `json:"callers"` // each waits for its call before it makes the next; for a worker, its concurrency
 	Count   int    `json:"count"`   // of all callers together
 	Sample  int    `json:"sample"`  // how many of the calls are checked, evenly spread from the first to the last
-	Batch   int    `json:"batch"`   // the jobs of a call that pushes or lists many
+	Batch   int    `json:"batch"`   // the jobs of a call that pushes or lists many, or the steps or children of a job
 	Bytes   int    `json:"bytes"`   // of a payload or a value, as JSON
 	Prefix  string `json:"prefix"`  // of the round's IDs, keys and locks
 
 	Queue  string `json:"queue"`  // is empty, for the rows with a worker
-	Next   string `json:"next"`   // is empty, for follow-ups
+	Next   string `json:"next"`   // is empty, for follow-ups and children
 	Shared string `json:"shared"` // may have other waiting jobs, for the other rows
 
 	// Only the Node.js driver of queend reads these.

@@ -28,7 +28,7 @@ type Shape struct {
 	Traffic     int      `json:"traffic,omitempty"`         // how many of the partitions receive traffic
 	Again       int      `json:"again,omitempty"`           // how many IDs the deduplication check pushes
 	IDs         string   `json:"ids,omitempty"`             // transaction IDs: "" is UUIDv7 from the clock, "fixed" is reproducible UUIDv7, "random" is UUIDv4
-	Env         []string `json:"env,omitempty"`             // environment of the broker
+	Env         []string `json:"env,omitempty"`             // environment of the broker, or of Restate
 	Turn        int      `json:"turn,omitempty"`            // messages per round, where a round is not a time
 	Payload     int      `json:"payload,omitempty"`         // bytes per payload; 0 means PayloadBytes
 	SDK         bool     `json:"sdk,omitempty"`             // a consumer pops with autopilot and acks on the same connection
@@ -52,6 +52,7 @@ type Shape struct {
 	Policy map[string]any `json:"policy,omitempty"` // flow policy of the consumers' group
 	Failed int            `json:"failed,omitempty"` // how many of Messages fail, and wait an hour for their retry
 	Result int            `json:"result,omitempty"` // bytes of the result of each job
+	Sleep  bool           `json:"sleep,omitempty"`  // each job records a sleep of a day, and is suspended
 
 	FailPct   int            `json:"fail_pct,omitempty"`  // share of the jobs whose first attempt fails
 	Throttled int            `json:"throttled,omitempty"` // the first keys have Override, and their own latencies

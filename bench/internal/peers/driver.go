@@ -2,6 +2,7 @@ package peers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -64,6 +65,16 @@ func nodeDriver(library string) func(*Factory) driverProgram {
 				filepath.Join(w.NodeDir, "node_modules"):                  "deps-bench",
 				filepath.Join(w.NodeDir, "../../clients/typescript/dist"): "clients",
 			},
+		}
+	}
+}
+
+// engineDriver is the driver of a workflow engine, whose packages are installed apart from the others.
+func engineDriver(engine string) func(*Factory) driverProgram {
+	return func(w *Factory) driverProgram {
+		return driverProgram{
+			args:  []string{"node", filepath.Join(w.NodeDir, "driver.mjs"), "engines/" + engine},
+			needs: map[string]string{filepath.Join(w.NodeDir, enginePackages): "deps-bench-engines"},
 		}
 	}
 }
@@ -137,7 +148,7 @@ func (d *Driven) start(ctx context.Context) error {
 		return err
 	}
 	d.stderr.Reset()
-	if err := cmd.Start(); err != nil {
+	if err := d.Server().Network.Do(cmd.Start); err != nil {
 		return err
 	}
 	d.cmd, d.requests, d.responses = cmd, requests, json.NewDecoder(responses)
@@ -157,7 +168,7 @@ func (d *Driven) Prepare(ctx context.Context, call string, callers, count int) e
 	}
 	d.rounds++
 	round := driver.Round{
-		Call: call, Callers: callers, Count: count, Sample: checkedCalls, Batch: jobsAtOnce,
+		Call: call, Callers: callers, Count: count, Sample: checkedCalls, Batch: cmp.Or(d.shape.Batch, jobsAtOnce),
 		Bytes: d.shape.PayloadSize(), Prefix: fmt.Sprintf("r%d-", d.rounds),
 		Queue: Queue, Next: nextQueue, Shared: Queue,
 	}

@@ -128,11 +128,13 @@ func (p *postgresPeer) durability() string {
 	return "the server is PostgreSQL with " + strings.Join(postgresSettings, " ")
 }
 
-func (p *postgresPeer) clear(ctx context.Context) error {
+func (p *postgresPeer) clear(ctx context.Context) error { return p.execute(ctx, "TRUNCATE river_job") }
+
+func (p *postgresPeer) execute(ctx context.Context, statement string) error {
 	c, err := p.connect(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = c.Exec(ctx, "TRUNCATE river_job")
+	_, err = c.Exec(ctx, statement)
 	return errors.Join(err, c.Close(ctx))
 }

@@ -1,7 +1,7 @@
 // Package peers implements [load.System] for everything that bench measures: queend itself, the
 // floor (an HTTP server that only appends and syncs), NATS with and without JetStream, the streams
-// of Valkey or Redis, PostgreSQL, and BullMQ, Celery and River on those. To add a system, list its
-// constructor in [Makers].
+// of Valkey or Redis, PostgreSQL, BullMQ, Celery, River and DBOS on those, and Restate. To add a
+// system, list its constructor in [Makers].
 package peers
 
 import (
@@ -55,6 +55,8 @@ var Makers = map[string]maker{
 	"nats-3-confirmed": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATSCluster(dir, natsSure) },
 	"queend-node":      withDriver(newQueend, nodeDriver("queend")),
 	"bullmq":           withDriver(newRedis, nodeDriver("bullmq")),
+	"restate":          withDriver(newRestate, engineDriver("restate")),
+	"dbos":             withDriver(newDBOS, engineDriver("dbos")),
 	"queend-python":    withDriver(newQueend, pythonDriver("queend")),
 	"queend-asyncio":   withDriver(newQueend, pythonDriver("asyncio")),
 	"celery":           withDriver(newRedis, pythonDriver("celery")),

@@ -40,6 +40,9 @@ type Process struct {
 	KillBy syscall.Signal                              // signal for an immediate stop; 0 means SIGKILL
 	Tree   bool                                        // the server does its work in child processes
 
+	// Network is the namespace of the server and of the requests for Health; nil for that of this program.
+	Network *Network
+
 	// A cluster has no process of its own (see NewCluster).
 	Members []*Process
 	choose  func(context.Context) (*Process, error)
@@ -114,7 +117,11 @@ func (p *Process) healthy(ctx context.Context, addr string) bool {
 	if p.Ready != nil {
 		return p.Ready(ctx, addr)
 	}
-	c, err := client.Dial(ctx, addr)
+	var c *client.Conn
+	err := p.Network.Do(func() (err error) {
+		c, err = client.Dial(ctx, addr)
+		return err
+	})
 	if err != nil {
 		return false
 	}
@@ -144,7 +151,7 @@ func (p *Process) Spawn() (addr string, err error) {
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.Dir}, env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.User}
-	if err := cmd.Start(); err != nil {
+	if err := p.Network.Do(cmd.Start); err != nil {
 		return "", err
 	}
 	p.cmd, p.Exited = cmd, make(chan struct{})

@@ -31,21 +31,22 @@ func (l *RowLine) only(call Call) *RowLine {
 	return &RowLine{Results: slices.DeleteFunc(slices.Clone(l.Results), func(r Result) bool { return r.Call != call })}
 }
 
-// judgeCalls checks each result against the first target that selects it, unless the peer has no such call.
+// judgeCalls checks each result against each peer that has its call, by the first target that selects both.
 func (l *RowLine) judgeCalls(targets []Goal) {
 	for _, r := range l.Results {
-		i := slices.IndexFunc(targets, func(t Goal) bool {
+		call, judged := l.only(r.Call), map[string]bool{r.Entry: true}
+		for _, t := range targets {
 			isEntry := cmp.Or(t.Of, l.Results[0].Entry) == r.Entry
-			return isEntry && Selects(t.Calls, r.Call.Name) && cmp.Or(t.Callers, r.Call.Callers) == r.Call.Callers
-		})
-		if i < 0 || len(targets[i].Against) == 0 {
-			continue
-		}
-		call, peer := l.only(r.Call), targets[i].Against[0]
-		if peer != r.Entry && slices.ContainsFunc(call.Results, func(r Result) bool { return r.Entry == peer }) {
-			c := call.judge(r.Entry, targets[i])
-			c.Call, c.Of, c.Against = r.Call, r.Entry, peer
-			l.Checks = append(l.Checks, c)
+			isCall := Selects(t.Calls, r.Call.Name) && cmp.Or(t.Callers, r.Call.Callers) == r.Call.Callers
+			if !isEntry || !isCall || len(t.Against) == 0 {
+				continue
+			}
+			peer := t.Against[0]
+			if !judged[peer] && slices.ContainsFunc(call.Results, func(r Result) bool { return r.Entry == peer }) {
+				c := call.judge(r.Entry, t)
+				c.Call, c.Of, c.Against = r.Call, r.Entry, peer
+				l.Checks, judged[peer] = append(l.Checks, c), true
+			}
 		}
 	}
 }
@@ -81,7 +82,7 @@ func (c check) isWorseThan(other check) bool {
 	return c.Got < other.Got
 }
 
-// callTable writes a line for each result, except that a peer is on the lines of those that it is compared with.
+// callTable writes a line for each comparison, and for each result that has none.
 func (l *RowLine) callTable(b *strings.Builder) {
 	const figures = " calls/s | server CPU us | client CPU us |"
 	b.WriteString("| Call | Callers | Entry |" + figures + " Against |" + figures + " Ratio | Wanted | |\n")
@@ -90,19 +91,20 @@ func (l *RowLine) callTable(b *strings.Builder) {
 		if slices.ContainsFunc(l.Checks, func(c check) bool { return c.Call == r.Call && c.Against == r.Entry }) {
 			continue
 		}
-		fmt.Fprintf(b, "| %s | %d | %s |", r.Call.Name, r.Call.Callers, r.callCells())
-		i := slices.IndexFunc(l.Checks, func(c check) bool { return c.Call == r.Call && c.Of == r.Entry })
-		if i < 0 {
-			b.WriteString(strings.Repeat(" |", 7) + "\n")
-			continue
+		own := fmt.Sprintf("| %s | %d | %s |", r.Call.Name, r.Call.Callers, r.callCells())
+		ofOthers := func(c check) bool { return c.Call != r.Call || c.Of != r.Entry }
+		checks := slices.DeleteFunc(slices.Clone(l.Checks), ofOthers)
+		if len(checks) == 0 {
+			b.WriteString(own + strings.Repeat(" |", 7) + "\n")
 		}
-		c := l.Checks[i]
-		peer := slices.IndexFunc(l.Results, func(p Result) bool { return p.Call == r.Call && p.Entry == c.Against })
-		got, mark := c.verdict()
-		if c.Why != "" {
-			got = "" // the cells of the entries give the reason
+		for _, c := range checks {
+			peer := slices.IndexFunc(l.Results, func(p Result) bool { return p.Call == r.Call && p.Entry == c.Against })
+			got, mark := c.verdict()
+			if c.Why != "" {
+				got = "" // the cells of the entries give the reason
+			}
+			fmt.Fprintf(b, "%s %s | %s | %s | %s |\n", own, l.Results[peer].callCells(), got, c.Want, mark)
 		}
-		fmt.Fprintf(b, " %s | %s | %s | %s |\n", l.Results[peer].callCells(), got, c.Want, mark)
 	}
 	b.WriteString("\n")
 }

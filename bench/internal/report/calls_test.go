@@ -43,6 +43,24 @@ func TestACallHasTheFirstTargetThatSelectsIt(t *testing.T) {
 	}
 }
 
+func TestACallIsComparedWithEachPeer(t *testing.T) {
+	row := RowLine{Name: "calls", Rounds: 1}
+	for i, entry := range []string{"ours", "near", "far"} {
+		metrics := load.Metrics{"msg_per_s": []float64{30, 20, 3}[i]}
+		result := Result{Entry: entry, Call: Call{"steps", 9}, Median: metrics, Rounds: []load.Metrics{metrics}}
+		row.Results = append(row.Results, result)
+	}
+	row.Judge([]Goal{
+		{Metric: "msg_per_s", Against: []string{"near"}, Min: new(2.0), Claim: "near"},
+		{Metric: "msg_per_s", Against: []string{"far"}, Min: new(5.0), Claim: "far"},
+	})
+	const want = "| steps | 9 | ours | 30 | 0.0 | 0.0 | near | 20 | 0.0 | 0.0 | 1.5 | >= 2 | missed |\n" +
+		"| steps | 9 | ours | 30 | 0.0 | 0.0 | far | 3 | 0.0 | 0.0 | 10 | >= 5 | met |\n\n"
+	if page := (&Data{Rows: []RowLine{row}}).Markdown(""); !strings.Contains(page, want) {
+		t.Errorf("no %q in\n%s", want, page)
+	}
+}
+
 func TestALaterRunReplacesOnlyItsCalls(t *testing.T) {
 	run := func(rounds int, rate float64, calls ...string) RowLine {
 		row := RowLine{Name: "calls", Rounds: rounds}

@@ -201,7 +201,7 @@ type Goal struct {
 
 	Withdrawn bool `json:"withdrawn,omitempty"` // the figure is reported, but no longer judged
 
-	// In a row of calls, an entry's call has the first target that selects it.
+	// In a row of calls, an entry's call has the first target that selects it for each peer.
 	Calls   []string `json:"calls,omitempty"`   // patterns; none selects all
 	Callers int      `json:"callers,omitempty"` // 0 selects any number
 }

@@ -75,6 +75,7 @@ var mainColumns = []column{
 	{"failover s", "failover_s", 1, 2},
 	{"restore s", "restore_s", 1, 1},
 	{"server CPU us/msg", "server_cpu_us_per_msg", 1, 2},
+	{"idle CPU % of a core", "idle_cpu_pct", 1, 3},
 	{"RSS MB", "rss_mb", 1, 0},
 	{"disk MB", "disk_mb", 1, 0},
 }

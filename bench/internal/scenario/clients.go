@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 			s.release()
 		}
 	}()
-	var names, bulk []string
+	var names, bulk, apart []string
 	for _, e := range f.Entries {
 		r.say("starting %s", e.name())
 		b, found, err := r.setUp(ctx, f, e)
@@ -43,7 +44,7 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 			return nil, fmt.Errorf("%s has no client library", e.System)
 		}
 		if names == nil {
-			names, bulk = d.Calls, d.Bulk
+			names, bulk, apart = d.Calls, d.Bulk, d.Apart
 		}
 		if err := b.Server().Pause(); err != nil {
 			return nil, err
@@ -54,7 +55,8 @@ func runClients(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 	}
 	var results []report.Result
 	for _, name := range names {
-		if !report.Selects(f.Calls, name) {
+		isLeftOut := slices.Contains(apart, name) && !slices.Contains(f.Calls, name)
+		if isLeftOut || !report.Selects(f.Calls, name) {
 			continue
 		}
 		numbers := f.Callers
@@ -115,8 +117,8 @@ func (s *contender) warmUp(ctx context.Context, f *scenarioFile) error {
 	return s.Server().Pause()
 }
 
-// roundOfCalls makes as many calls as take that many seconds at the last rate, and at least two for each caller. If the
-// round is timed, it first waits for the background work that its preparation has caused.
+// roundOfCalls makes as many calls as take that many seconds at the last rate, and at least two for each caller, unless
+// Shape.Turn sets their number. If the round is timed, it first waits for the background work of its preparation.
 func (s *contender) roundOfCalls(ctx context.Context, seconds float64, isTimed bool) (load.Metrics, error) {
 	d := s.Fixture.System.(*peers.Driven)
 	count := min(int(s.callRate*seconds), mostCalls, mostCallBytes/s.Fixture.Shape.PayloadSize())
@@ -124,6 +126,7 @@ func (s *contender) roundOfCalls(ctx context.Context, seconds float64, isTimed b
 	if seconds > 0 && slices.Contains(d.Bulk, s.Call.Name) {
 		count = bulkJobs
 	}
+	count = cmp.Or(s.Fixture.Shape.Turn, count)
 	if err := d.Prepare(ctx, s.Call.Name, s.Call.Callers, count); err != nil {
 		return nil, err
 	}

@@ -20,6 +20,10 @@ func (r *runner) settle(ctx context.Context) error {
 	if r.quick {
 		d = time.Second
 	}
+	return r.rest(ctx, d)
+}
+
+func (r *runner) rest(ctx context.Context, d time.Duration) error {
 	r.say("waiting %v for the background work", d)
 	select {
 	case <-time.After(d):

@@ -18,6 +18,8 @@ type jobClient struct {
 	fixture   *load.Fixture
 	delivered []bool // by number
 	waiting   int    // pushed and not delivered
+
+	sleepers []client.Caller // one for each job of a batch
 }
 
 const jobIDPrefix = "order-"
@@ -71,6 +73,9 @@ func (c *jobClient) workOnce(ctx context.Context) (found bool, err error) {
 		return false, err
 	}
 	shape := c.fixture.Shape
+	if shape.Sleep {
+		return true, c.sleep(ctx, jobs)
+	}
 	rejected, err := peers.Settle(ctx, &c.Caller, jobs, func(i int) string {
 		switch n := numbers[i]; {
 		case n < shape.Messages && n*shape.Failed%shape.Messages < shape.Failed:
@@ -89,7 +94,9 @@ func (c *jobClient) workOnce(ctx context.Context) (found bool, err error) {
 // workDownTo works until only some jobs wait, or a pop is empty.
 func (c *jobClient) workDownTo(ctx context.Context, waiting int) (err error) {
 	for found := true; found && c.waiting > waiting; {
-		found, err = c.workOnce(ctx)
+		if found, err = c.workOnce(ctx); err != nil {
+			break
+		}
 	}
 	return err
 }

@@ -166,7 +166,7 @@ func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duratio
 	case "calls":
 		return s.measureCalls(ctx, d)
 	case "clients":
-		return s.roundOfCalls(ctx, d.Seconds(), d > 0)
+		return s.roundOfCalls(ctx, d.Seconds(), d > 0 || f.Turn > 0)
 	case "consume":
 		if err := s.Run(ctx, s.feeders, load.Pace{Messages: int64(s.Fixture.Shape.Backlog)}, nil); err != nil {
 			return nil, err
@@ -192,7 +192,7 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		s.Checked, err = s.Verify(ctx, len(s.Sent))
 	case "filled":
 		s.Checked, err = s.checkFilled(ctx)
-	case "calls", "clients", "jobcost", "jobscale":
+	case "calls", "clients", "jobcost", "jobscale", "sleeping":
 		s.Checked = s.Total // each caller has checked what it has got
 	case "active":
 		s.Checked, err = drainRest(ctx, s.Fixture)

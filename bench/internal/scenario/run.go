@@ -44,6 +44,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"operator":   runOperator,
 	"jobresults": runJobResults,
 	"joblookups": runJobLookUps,
+	"sleeping":   runSleeping,
 
 	"sustained": runSustained,
 	"orders":    runOrders,
