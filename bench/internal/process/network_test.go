@@ -17,7 +17,7 @@ func TestANetworkHasOnlyALoopbackOfItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer outside.Close()
+	defer outside.Close() //nolint:errcheck // nothing was sent
 
 	var devices []byte
 	err = network.Do(func() error {
@@ -25,12 +25,12 @@ func TestANetworkHasOnlyALoopbackOfItsOwn(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		defer inside.Close()
+		defer inside.Close() //nolint:errcheck // nothing was sent
 		conn, err := net.Dial("tcp", inside.Addr().String())
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
+		defer conn.Close() //nolint:errcheck // nothing was sent
 		devices, err = exec.Command("cat", "/proc/self/net/dev").Output()
 		return err
 	})
