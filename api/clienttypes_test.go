@@ -56,7 +56,8 @@ var clientSchemas = map[string]any{
 // notJSON lists the structs of package client that are never a body or a response. FailureNotice is a payload.
 const notJSON = `AuditQuery BacklogQuery Client Committed Config ConsumeOptions Error Health Lock PartitionQuery Pop
 	EphemeralPop FailureNotice FlowKeyQuery JobQuery JobRef QueueConfig QueueErase QueuePurge Search Seek Skip
-	Subscription Task TaskHandler TimerOp TimerQuery TimerSelection Transaction WorkQuery`
+	Subscription Task TaskHandler TimerOp TimerQuery TimerSelection Transaction WorkQuery
+	ChildFailed ChildOutcome EventOptions JobEvent StepError`
 
 // clientFields collects the members of client types, and whether some schema of the type has each of them. A type
 // may serve several routes, and then has the members of all.

@@ -34,7 +34,7 @@ func (c *Client) Journal(ctx context.Context, ref JobRef) (Journal, error) {
 	})
 }
 
-// joinPages reads the pages of a journal, which come from the newest to the oldest (W2). It begins again if the broker
+// joinPages reads the pages of a journal, which come from the newest to the oldest (WF2). It begins again if the broker
 // has moved the journal between two of them.
 func joinPages(read func(earlier string) (Journal, error)) (Journal, error) {
 	whole, err := read("")

@@ -16,7 +16,7 @@ import (
 	"queend/api/wire"
 )
 
-// maxStepNameBytes is the broker's limit for the name of a step or an event (W9).
+// maxStepNameBytes is the broker's limit for the name of a step or an event (WF9).
 const maxStepNameBytes = 256
 
 // replay is one delivery of a job that uses steps. The first step creates it, so other jobs do not pay for it.
@@ -25,7 +25,7 @@ type replay struct {
 	running sync.WaitGroup // the steps whose functions have started, until they are recorded
 
 	// mu guards the fields below and all branches. It is also held during requests, because the entries of a job must
-	// arrive one at a time (W3), but never while the function of a step runs.
+	// arrive one at a time (WF3), but never while the function of a step runs.
 	mu       sync.Mutex
 	root     branch
 	journal  journalIndex
@@ -51,7 +51,7 @@ func replayOf(hand *inHand) *replay {
 	return hand.replay.Load()
 }
 
-// key returns the idempotency key of a step (W4).
+// key returns the idempotency key of a step (WF4).
 func (p *replay) key(name string) string {
 	id := cmp.Or(p.hand.message.OriginalID, p.hand.message.ID)
 	if p.journal.generation > 0 {
@@ -243,7 +243,7 @@ func (j *journalIndex) take(wait string, number int64) {
 	j.received[wait], j.isTaken[number] = number, true
 }
 
-// oldestUnused returns the number of the event that a wait with a deadline, or with 0, would take, or else 0 (W4).
+// oldestUnused returns the number of the event that a wait with a deadline, or with 0, would take, or else 0 (WF4).
 func (j *journalIndex) oldestUnused(name string, until wire.Instant) int64 {
 	events := j.unused[name]
 	for len(events) > 0 && j.isTaken[events[0].Number] {

@@ -225,7 +225,7 @@ func (p *replay) finish(err error) error {
 	return err
 }
 
-// wake says when a suspended job is delivered again (W5). As an error, it is the outcome of a handler that waits.
+// wake says when a suspended job is delivered again (WF5). As an error, it is the outcome of a handler that waits.
 type wake struct {
 	Until         wire.Instant `json:"until,omitempty"`
 	Events        *int64       `json:"events,omitempty"`

@@ -72,7 +72,7 @@ func (j *modelRun) leave(next job.State) {
 	}
 }
 
-// suspend follows W5.
+// suspend follows WF5.
 func (j *modelRun) suspend(s job.Suspension) {
 	j.leave(job.Suspended)
 	j.suspect = false
@@ -103,7 +103,7 @@ func (j *modelRun) revive() {
 	}
 }
 
-// forgetFrom follows W8. The end of a child goes with the step that has pushed it.
+// forgetFrom follows WF8. The end of a child goes with the step that has pushed it.
 func (j *modelRun) forgetFrom(first int) {
 	kept := slices.Clone(j.entries[:first])
 	for _, x := range j.entries[first:] {
@@ -119,7 +119,7 @@ func (j *modelRun) forgetFrom(first int) {
 	j.generation++
 }
 
-// restart follows W8.
+// restart follows WF8.
 func (j *modelRun) restart(payload string) {
 	var kept []journal.Entry
 	for i, x := range j.entries {
@@ -172,7 +172,7 @@ func (m *runModel) passTime(j *modelRun) {
 	}
 }
 
-// report gives the parent of a child that has ended one entry (W7).
+// report gives the parent of a child that has ended one entry (WF7).
 func (m *runModel) report(j *modelRun) {
 	if !j.state.Final() {
 		return

@@ -23,7 +23,7 @@ type runWorker struct {
 
 func (w *runWorker) holdsJob() bool { return !w.replaced && !w.run.gone && w.run.state == job.Running }
 
-// fence returns the refusal that W3 requires.
+// fence returns the refusal that WF3 requires.
 func (w *runWorker) fence() engine.ErrorCode {
 	if w.holdsJob() {
 		return ""

@@ -5,7 +5,7 @@ import "encoding/json"
 // EntryKind is what a JournalEntry records.
 type EntryKind string
 
-// The kinds of entries (W2).
+// The kinds of entries (WF2).
 const (
 	EntryStep     EntryKind = "step"
 	EntrySleep    EntryKind = "sleep"

@@ -30,7 +30,7 @@ func (r *rig) pending(name string) (all []job.Job) {
 	}
 }
 
-func TestW7_AParentWakesWhenItsChildrenHaveEnded(t *testing.T) {
+func TestWF7_AParentWakesWhenItsChildrenHaveEnded(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").awaitChildren(kid("kids"), kid("kids"), kid("kids"))
 	first, second := r.take("kids"), r.take("kids")
@@ -59,7 +59,7 @@ func TestW7_AParentWakesWhenItsChildrenHaveEnded(t *testing.T) {
 	r.journal("a", want)
 }
 
-func TestW7_NoParentWaitsForEver(t *testing.T) {
+func TestWF7_NoParentWaitsForEver(t *testing.T) {
 	kids := job.Scope{Tenant: state.DefaultTenant, Queue: "kids"}
 	cancel := func(r *rig) {
 		_, err := r.b.Jobs.Cancel(r.Context(), kids, r.pending("a")[0].Ref)
@@ -130,7 +130,7 @@ func TestW7_NoParentWaitsForEver(t *testing.T) {
 	}
 }
 
-func TestW7_ACancelReachesAllDescendants(t *testing.T) {
+func TestWF7_ACancelReachesAllDescendants(t *testing.T) {
 	r := newStepRig(t)
 	later := kid("later")
 	inAnHour(&later)
@@ -155,7 +155,7 @@ func TestW7_ACancelReachesAllDescendants(t *testing.T) {
 	assert.Equal(t, len(r.entries(job.Report{Scope: scopeOfQ(""), Ref: refOf("a")})), 5)
 }
 
-func TestW7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
+func TestWF7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").awaitChildren(kid("kids"), kid("kids"))
 	running := r.take("kids")
@@ -167,7 +167,7 @@ func TestW7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
 	r.lastingJournal("a", "children:kids child:2:cancelled child:1:completed")
 }
 
-func TestW7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
+func TestWF7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
 	r := newStepRig(t)
 	w := r.take("q")
 	r.runsInMemory(0)
@@ -177,7 +177,7 @@ func TestW7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
 	r.journal("a", "children:kids child:1:cancelled")
 }
 
-func TestW7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
+func TestWF7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
 	r, child := newStepRig(t), kid("kids")
 	r.settings("kids", "delivery=parallel", "leaseTime=3600")
 	child.Options.TTLSeconds = 5
@@ -189,7 +189,7 @@ func TestW7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
 	r.journal("a", "children:kids child:1:expired")
 }
 
-func TestW7_ACancelDoesNotOutlastTheRetryOfAFailedChild(t *testing.T) {
+func TestWF7_ACancelDoesNotOutlastTheRetryOfAFailedChild(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").awaitChildren(kid("kids"), kid("others"))
 	child := r.take("kids")
@@ -203,7 +203,7 @@ func TestW7_ACancelDoesNotOutlastTheRetryOfAFailedChild(t *testing.T) {
 	r.take("after")
 }
 
-func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
+func TestWF7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r := newStepRig(t)
 	r.settings("small", "delivery=parallel", "maxMessages=2")
 	r.pushTo("ordered", "", "o")
@@ -235,7 +235,7 @@ func TestW7_ChildrenArePushedAllOrNone(t *testing.T) {
 	r.runsInMemory(0)
 }
 
-func TestW7_ManyChildrenAreEachReportedOnce(t *testing.T) {
+func TestWF7_ManyChildrenAreEachReportedOnce(t *testing.T) {
 	const n = 1000
 	r := newStepRig(t)
 	r.take("q").awaitChildren(slices.Repeat([]produce.PushItem{kid("kids")}, n)...)

@@ -19,7 +19,7 @@ import (
 
 // In these tests something else happens to a run between two parts of one change.
 
-func TestW8_AnExpiredJobKeepsItsJournalUntilItIsADeadLetter(t *testing.T) {
+func TestWF8_AnExpiredJobKeepsItsJournalUntilItIsADeadLetter(t *testing.T) {
 	for _, examinedAs := range []string{"a child", "a run after a start"} {
 		t.Run(examinedAs, func(t *testing.T) {
 			r := newPoolRig(t, "leaseTime=60", "onExpiry=deadLetter")
@@ -45,7 +45,7 @@ func TestW8_AnExpiredJobKeepsItsJournalUntilItIsADeadLetter(t *testing.T) {
 	}
 }
 
-func TestW7_ACopyOfAParentInAnotherTenantLeavesItsChildrenAlone(t *testing.T) {
+func TestWF7_ACopyOfAParentInAnotherTenantLeavesItsChildrenAlone(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").awaitChildren(kid("kids"))
 	runs, _, err := r.b.Jobs.ExportRuns(r.Context(), scopeOfQ(""), "")
@@ -64,7 +64,7 @@ func TestW7_ACopyOfAParentInAnotherTenantLeavesItsChildrenAlone(t *testing.T) {
 	r.idle("kids")
 }
 
-func TestW7_ACancelReachesTheChildrenOfAJobThatCompletesAnyway(t *testing.T) {
+func TestWF7_ACancelReachesTheChildrenOfAJobThatCompletesAnyway(t *testing.T) {
 	r := newStepRig(t)
 	w := r.take("q")
 	r.must(w.tryRecord(childrenOf(kid("kids"))))
@@ -73,7 +73,7 @@ func TestW7_ACancelReachesTheChildrenOfAJobThatCompletesAnyway(t *testing.T) {
 	r.idle("kids")
 }
 
-func TestW9_EventsLeaveRoomForTheWaitsThatTakeThem(t *testing.T) {
+func TestWF9_EventsLeaveRoomForTheWaitsThatTakeThem(t *testing.T) {
 	r := newStepRig(t)
 	for range journal.MaxSteps / 10 * 9 {
 		r.must(r.trySend("a", "sale", "1"))
@@ -82,7 +82,7 @@ func TestW9_EventsLeaveRoomForTheWaitsThatTakeThem(t *testing.T) {
 	r.must(r.take("q").tryRecord(job.Step{Kind: journal.Wait, Name: "first sale", Event: "sale"}))
 }
 
-func TestW8_ARefusedRetryForgetsNoStep(t *testing.T) {
+func TestWF8_ARefusedRetryForgetsNoStep(t *testing.T) {
 	r := newStepRig(t, "maxMessages=1")
 	r.take("q").step("one", "1").step("two", "2").end("dlq", "")
 	r.pushTo("q", "", "b")
@@ -96,7 +96,7 @@ func TestW8_ARefusedRetryForgetsNoStep(t *testing.T) {
 	r.lastingJournal("a", "step:one=1")
 }
 
-func TestW5_NoJobEscapesAnErasureBySuspending(t *testing.T) {
+func TestWF5_NoJobEscapesAnErasureBySuspending(t *testing.T) {
 	const jobs, workers = 1500, 4
 	r := newPoolRig(t, "leaseTime=600")
 	var held []job.Report

@@ -161,7 +161,7 @@ func newStepRig(t *testing.T, options ...string) *rig {
 	return r
 }
 
-func TestW3_AStepIsRecordedOnceAndOnlyUnderItsLease(t *testing.T) {
+func TestWF3_AStepIsRecordedOnceAndOnlyUnderItsLease(t *testing.T) {
 	r := newStepRig(t)
 	first := r.take("q")
 	assert.Assert(t, !first.Messages[0].Journal)
@@ -190,7 +190,7 @@ func TestW3_AStepIsRecordedOnceAndOnlyUnderItsLease(t *testing.T) {
 	r.lastingJournal("a", "step:one=1 step:two=2")
 }
 
-func TestW1_StepsNeedAJobOfOneGroup(t *testing.T) {
+func TestWF1_StepsNeedAJobOfOneGroup(t *testing.T) {
 	r := newStepRig(t)
 	r.pushTo("q", "ordered", "o")
 	r.wantCode(r.trySend("ordered/o", "e", "1"), engine.CodeBadRequest)
@@ -216,7 +216,7 @@ func TestW1_StepsNeedAJobOfOneGroup(t *testing.T) {
 	assert.Assert(t, r.popAs("first", 1).want("a").Messages[0].Journal)
 }
 
-func TestW5_ASleepingJobHoldsNoWorkerAndWakesOnce(t *testing.T) {
+func TestWF5_ASleepingJobHoldsNoWorkerAndWakesOnce(t *testing.T) {
 	r := newStepRig(t, "retryLimit=1")
 	r.take("q").end("failed", "")
 	first := r.take("q")
@@ -254,7 +254,7 @@ func TestW5_ASleepingJobHoldsNoWorkerAndWakesOnce(t *testing.T) {
 	r.runsInMemory(0)
 }
 
-func TestW5_AJobThatIsCancelledOrReplacedIsNotSuspended(t *testing.T) {
+func TestWF5_AJobThatIsCancelledOrReplacedIsNotSuspended(t *testing.T) {
 	r := newStepRig(t)
 	w := r.take("q")
 	r.cancel("", "a")
@@ -277,7 +277,7 @@ func TestW5_AJobThatIsCancelledOrReplacedIsNotSuspended(t *testing.T) {
 	r.runsInMemory(0)
 }
 
-func TestW5_ASuspendedJobEndsWithItsQueue(t *testing.T) {
+func TestWF5_ASuspendedJobEndsWithItsQueue(t *testing.T) {
 	for _, isDue := range []bool{false, true} {
 		r := newStepRig(t)
 		r.take("q").sleep("nap", state.Hour)
@@ -292,7 +292,7 @@ func TestW5_ASuspendedJobEndsWithItsQueue(t *testing.T) {
 	}
 }
 
-func TestW5_TheDeletionOfAQueueFreesTheIDOfASuspendedJobAtOnce(t *testing.T) {
+func TestWF5_TheDeletionOfAQueueFreesTheIDOfASuspendedJobAtOnce(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").sleep("nap", state.Hour)
 	_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
@@ -305,7 +305,7 @@ func TestW5_TheDeletionOfAQueueFreesTheIDOfASuspendedJobAtOnce(t *testing.T) {
 	r.runsInMemory(0)
 }
 
-func TestW6_AnEventIsKeptWheneverItComes(t *testing.T) {
+func TestWF6_AnEventIsKeptWheneverItComes(t *testing.T) {
 	r := newStepRig(t)
 	r.pushJob("delayed", inAnHour)
 	r.must(r.trySend("delayed", "early", "0"))
@@ -332,7 +332,7 @@ func TestW6_AnEventIsKeptWheneverItComes(t *testing.T) {
 	r.journal("delayed", "event:early=0")
 }
 
-func TestW8_ARetryResumesOrForgetsSteps(t *testing.T) {
+func TestWF8_ARetryResumesOrForgetsSteps(t *testing.T) {
 	r := newStepRig(t)
 	retryFrom := func(step string) error {
 		_, err := r.b.Jobs.RetryFrom(r.Context(), scopeOfQ(""), refOf("a"), step, nil)
@@ -364,7 +364,7 @@ func TestW8_ARetryResumesOrForgetsSteps(t *testing.T) {
 	r.runsInMemory(0)
 }
 
-func TestW8_AnExpiredJobKeepsItsJournalForItsDeadLetter(t *testing.T) {
+func TestWF8_AnExpiredJobKeepsItsJournalForItsDeadLetter(t *testing.T) {
 	r := newPoolRig(t, "onExpiry=deadLetter")
 	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 5 })
 	r.take("q").step("one", "1").end("failed", "")
@@ -379,7 +379,7 @@ func TestW8_AnExpiredJobKeepsItsJournalForItsDeadLetter(t *testing.T) {
 	r.journal("a", "step:one=1")
 }
 
-func TestW8_ARestartKeepsOnlyTheEventsThatAreNotTaken(t *testing.T) {
+func TestWF8_ARestartKeepsOnlyTheEventsThatAreNotTaken(t *testing.T) {
 	r := newStepRig(t)
 	w := r.take("q").step("one", "1")
 	r.must(r.trySend("a", "taken", "1"))
@@ -393,7 +393,7 @@ func TestW8_ARestartKeepsOnlyTheEventsThatAreNotTaken(t *testing.T) {
 	r.journal("a", "event:kept=2 step:one=11")
 }
 
-func TestW9_AJournalHasLimitsAndIsReadInPages(t *testing.T) {
+func TestWF9_AJournalHasLimitsAndIsReadInPages(t *testing.T) {
 	r := newStepRig(t)
 	r.pushTo("q", "", "b")
 	w, large := r.take("q"), r.take("q")

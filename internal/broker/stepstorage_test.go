@@ -21,7 +21,7 @@ func (r *rig) journalBytes() (n int64) {
 	return n
 }
 
-func TestW8_AJournalStaysForTheRetentionAfterItsJob(t *testing.T) {
+func TestWF8_AJournalStaysForTheRetentionAfterItsJob(t *testing.T) {
 	r := newStepRig(t, "resultRetentionSeconds=3600")
 	r.take("q").step("one", "1").sleep("nap", 10*state.Day)
 	r.runFor(10 * state.Day)
@@ -33,7 +33,7 @@ func TestW8_AJournalStaysForTheRetentionAfterItsJob(t *testing.T) {
 	assert.Equal(t, r.journalBytes(), int64(0))
 }
 
-func TestW8_AJournalStaysWhenAPopRecordsTheEndOfItsJob(t *testing.T) {
+func TestWF8_AJournalStaysWhenAPopRecordsTheEndOfItsJob(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").step("one", "1")
 	r.cancel("", "a")
@@ -43,7 +43,7 @@ func TestW8_AJournalStaysWhenAPopRecordsTheEndOfItsJob(t *testing.T) {
 	r.lastingJournal("a", "step:one=1")
 }
 
-func TestW8_ALongSleepDoesNotKeepTheJournalsOfOtherJobs(t *testing.T) {
+func TestWF8_ALongSleepDoesNotKeepTheJournalsOfOtherJobs(t *testing.T) {
 	r := newStepRig(t, "resultRetentionSeconds=3600")
 	r.take("q").step("one", "1").sleep("nap", 10*state.Day)
 	for i := range 10 {
@@ -71,7 +71,7 @@ func TestW8_ALongSleepDoesNotKeepTheJournalsOfOtherJobs(t *testing.T) {
 	}
 }
 
-func TestW9_AJournalIsEncryptedLikeWhatItHolds(t *testing.T) {
+func TestWF9_AJournalIsEncryptedLikeWhatItHolds(t *testing.T) {
 	r := encryptedRig(t)
 	r.settings("q", "delivery=parallel", "encryptionEnabled=true")
 	r.settings("open", "delivery=parallel")
@@ -93,7 +93,7 @@ func TestW9_AJournalIsEncryptedLikeWhatItHolds(t *testing.T) {
 	r.wantNoFileWith("secret")
 }
 
-func TestW9_AnErasureTakesTheJournalsOfItsJobs(t *testing.T) {
+func TestWF9_AnErasureTakesTheJournalsOfItsJobs(t *testing.T) {
 	r := newPoolRig(t)
 	for _, customer := range []string{"ann", "bob"} {
 		value := string(secretJSON(customer, "step"))

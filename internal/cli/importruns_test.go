@@ -233,7 +233,8 @@ func TestTheLargestJournalCanBeImported(t *testing.T) {
 		j.send("steps", fmt.Sprintf(`"sequence":%d,"kind":"step","name":"s%d","value":%q`, i+1, i, value))
 	}
 	j.send("steps", `"sequence":61,"kind":"children","name":"kids","items":[`+
-		strings.Repeat(`{"queue":"kids","payload":1},`, n-1)+`{"queue":"kids","payload":1}]`).send("suspend", `"events":0`)
+		strings.Repeat(`{"queue":"kids","payload":1},`, n-1)+`{"queue":"kids","payload":1}]`)
+	j.send("suspend", `"events":0`)
 	for range n {
 		from.takeJob("kids").ack("completed", value)
 	}
@@ -250,7 +251,8 @@ func TestTheTimerOfASuspendedJobCannotBeRescheduled(t *testing.T) {
 	for timer := range s.broker.Engine.State.Timers.Frozen().From(state.Key{}) {
 		key = timer.Name
 	}
-	const schedule = `{"operations":[{"op":"schedule","queue":"q","timerKey":%q,"txn":"a","payload":"MQ==","delayMs":9}]}`
+	const schedule = `{"operations":[{"op":"schedule","queue":"q","timerKey":%q,` +
+		`"txn":"a","payload":"MQ==","delayMs":9}]}`
 	res, err := http.Post(s.url+"/api/v1/timers", "application/json", strings.NewReader(fmt.Sprintf(schedule, key)))
 	assert.NilError(t, err)
 	assert.NilError(t, res.Body.Close())

@@ -32,7 +32,7 @@ func (w *simWorkflow) toldBefore(began time.Duration) (entries []string) {
 // observeID checks that a child has been pushed only once.
 func (s *sim) observeID(w *simWorkflow, id string) {
 	w.id = cmp.Or(w.id, id)
-	s.check(w.id == id, "W7: one job has the ids %s and %s", w.id, id)
+	s.check(w.id == id, "WF7: one job has the ids %s and %s", w.id, id)
 }
 
 // observeJournal checks that a journal has all that was told before its request began, and nothing twice.
@@ -41,8 +41,8 @@ func (s *sim) observeJournal(w *simWorkflow, page *job.JournalPage, began time.D
 	var written, ended int64
 	for _, x := range page.Entries {
 		text := simEntryText(&x)
-		s.check(!slices.Contains(texts, text), "W3: workflow %s has %q twice", w.id, text)
-		s.check(x.Kind == journal.Child || w.offered[text], "W2: nobody has given workflow %s %q", w.id, text)
+		s.check(!slices.Contains(texts, text), "WF3: workflow %s has %q twice", w.id, text)
+		s.check(x.Kind == journal.Child || w.offered[text], "WF2: nobody has given workflow %s %q", w.id, text)
 		texts = append(texts, text)
 		switch x.Kind {
 		case journal.Event:
@@ -50,17 +50,17 @@ func (s *sim) observeJournal(w *simWorkflow, page *job.JournalPage, began time.D
 			ended++
 			s.observeID(w.children[x.Number-1], x.ID)
 			hasResult := x.Value == strconv.Quote(x.ID)
-			s.check(hasResult == (x.State == string(job.Completed)), "W7: workflow %s has the entry %+v", w.id, x)
+			s.check(hasResult == (x.State == string(job.Completed)), "WF7: workflow %s has the entry %+v", w.id, x)
 		default:
 			written++
-			s.check(x.Name == fmt.Sprint("step", written), "W3: entry %d of workflow %s is %q", written, w.id, text)
+			s.check(x.Name == fmt.Sprint("step", written), "WF3: entry %d of workflow %s is %q", written, w.id, text)
 		}
 	}
 	s.check(written == page.Run.Written && ended == page.Run.ChildrenEnded && ended <= simChildren,
-		"W2: workflow %s has %q, written %d and childrenEnded %d",
+		"WF2: workflow %s has %q, written %d and childrenEnded %d",
 		w.id, texts, page.Run.Written, page.Run.ChildrenEnded)
 	for _, text := range w.toldBefore(began) {
-		s.check(slices.Contains(texts, text), "W3: workflow %s has lost %q, and has %q", w.id, text, texts)
+		s.check(slices.Contains(texts, text), "WF3: workflow %s has lost %q, and has %q", w.id, text, texts)
 	}
 	for _, text := range texts {
 		if !slices.ContainsFunc(w.told, func(k simKnown[string]) bool { return k.value == text }) {
@@ -127,15 +127,15 @@ func (s *sim) auditParent(w *simWorkflow) {
 	end := s.stateOfWorkflow(w)
 	isCompleted := end == job.Completed && int(page.Run.Written) == len(simParentSteps)
 	isCancelled := end == job.Cancelled && w.mayCancel
-	s.check(isCompleted || isCancelled, "W5: workflow %s is %s after %d entries", w.id, end, page.Run.Written)
-	s.check(page.Run.ChildrenEnded == page.Run.Children, "W7: workflow %s knows the ends of %d of its %d children",
+	s.check(isCompleted || isCancelled, "WF5: workflow %s is %s after %d entries", w.id, end, page.Run.Written)
+	s.check(page.Run.ChildrenEnded == page.Run.Children, "WF7: workflow %s knows the ends of %d of its %d children",
 		w.id, page.Run.ChildrenEnded, page.Run.Children)
 	s.reach("workflows " + string(end))
 	for _, x := range page.Entries {
 		if x.Kind == journal.Child {
 			got := s.stateOfWorkflow(w.children[x.Number-1])
-			s.check(string(got) == x.State, "W7: child %s is %s, and was reported as %s", x.ID, got, x.State)
-			s.check(got != job.Cancelled || w.mayCancel, "W7: child %s is cancelled, but not its parent", x.ID)
+			s.check(string(got) == x.State, "WF7: child %s is %s, and was reported as %s", x.ID, got, x.State)
+			s.check(got != job.Cancelled || w.mayCancel, "WF7: child %s is cancelled, but not its parent", x.ID)
 			s.reach("children " + x.State)
 		}
 	}
@@ -170,7 +170,7 @@ func TestScriptedANewLeaderWakesParentsAndCancelsChildrenW7(t *testing.T) {
 				s.drainWorkflows()
 				s.do(s.auditWorkflows)
 				ends := [...]int{s.reached["workflows completed"], s.reached["children cancelled"]}
-				s.check(ends == [...]int{1, simChildren}, "W7: completed parents and cancelled children: %v", ends)
+				s.check(ends == [...]int{1, simChildren}, "WF7: completed parents and cancelled children: %v", ends)
 			})
 		})
 	}

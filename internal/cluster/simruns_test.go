@@ -158,7 +158,7 @@ func (s *sim) popWorkflow(seconds int64) *simWorker {
 	s.require(err == nil, "a workflow has the payload %s", m.Payload)
 	w := s.workflows[n]
 	s.observeID(w, string(m.TxnID))
-	s.check(m.Journal || len(w.toldBefore(began)) == 0, "W1: workflow %s is delivered without its journal", w.id)
+	s.check(m.Journal || len(w.toldBefore(began)) == 0, "WF1: workflow %s is delivered without its journal", w.id)
 	w.stored, w.lastLease, w.lastBegan = true, simKnown[string]{lease, s.now}, began
 	d := &simWorker{simWorkflow: w, held: w.report(), popped: s.now}
 	d.held.Lease = lease
@@ -166,18 +166,18 @@ func (s *sim) popWorkflow(seconds int64) *simWorker {
 	return d
 }
 
-// asWorker makes a request that needs the lease, and checks that it fails after a later delivery (W3).
+// asWorker makes a request that needs the lease, and checks that it fails after a later delivery (WF3).
 func (s *sim) asWorker(d *simWorker, what string, call simRequest) bool {
 	isReplaced := d.lastBegan > d.popped && d.lastLease.at(s.now) != ""
 	succeeded, conflicts := s.requestOrConflict(what, call)
-	s.check(!succeeded || !isReplaced, "W3: a worker that has lost workflow %s can still %s", d.id, what)
+	s.check(!succeeded || !isReplaced, "WF3: a worker that has lost workflow %s can still %s", d.id, what)
 	if conflicts && isReplaced {
 		s.reach("workers fenced")
 	}
 	return succeeded
 }
 
-// runWorkflow does what W4 asks of a client, until the job has ended or must wait. It calls stall before each write.
+// runWorkflow does what WF4 asks of a client, until the job has ended or must wait. It calls stall before each write.
 func (s *sim) runWorkflow(d *simWorker, stall func()) {
 	steps := simParentSteps
 	if d.parent != nil {

@@ -12,7 +12,7 @@ import (
 	"queend/internal/state"
 )
 
-// recordChildren is Record for a step that pushes children (W7).
+// recordChildren is Record for a step that pushes children (WF7).
 func (svc *Service) recordChildren(ctx context.Context, held *Report, step *Step) (cancelled bool, err error) {
 	step.Count = int64(len(step.Children))
 	if err := checkChildren(step.Children); err != nil {

@@ -35,7 +35,9 @@ type endings struct {
 }
 
 func newEndings(e *engine.Engine) *endings {
-	return &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
+	all := &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
+	engine.Notify(all.Signal) // nothing is noted before the first round
+	return all
 }
 
 // Activity returns a number that changes whenever a job may have become about to wake. No backlog shows that.

@@ -22,7 +22,7 @@ const (
 	retryRunAfter = 10 * state.Second
 )
 
-// EndRuns examines the runs that may have ended (W7). It reports a child to its parent, passes a cancel down to the
+// EndRuns examines the runs that may have ended (WF7). It reports a child to its parent, passes a cancel down to the
 // children, and moves a run out of memory once neither a dead letter nor a descendant needs it.
 func (svc *Service) EndRuns(task engine.TaskKind) {
 	all, e := svc.Endings, svc.engine

@@ -9,7 +9,7 @@ import (
 	"queend/internal/state"
 )
 
-// Event is what a sender tells a job (W6).
+// Event is what a sender tells a job (WF6).
 type Event struct {
 	Name  string
 	ID    string // a worker ignores an event that repeats one

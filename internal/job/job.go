@@ -15,8 +15,8 @@
 //	export.go, import.go the outcomes in an export
 //	sweep.go             removing the annotations and links that are no longer needed
 //
-// A job with steps also has a state.Run, and a journal (package journal). docs/rules/step-rules.md has the rules W1 to
-// W9.
+// A job with steps also has a state.Run, and a journal (package journal). docs/rules/step-rules.md has the rules WF1 to
+// WF9.
 //
 //	run.go                    finding the run of a job, and appending to its journal
 //	steps.go, children.go     what a worker records

@@ -15,7 +15,7 @@ import (
 	"queend/internal/state"
 )
 
-// JournalQuery asks for a page of the journal of a job (W2). Lease is "" unless its worker asks.
+// JournalQuery asks for a page of the journal of a job (WF2). Lease is "" unless its worker asks.
 type JournalQuery struct {
 	Report
 	From    int64  // the first index that is wanted

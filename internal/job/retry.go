@@ -12,7 +12,7 @@ import (
 )
 
 // Retry makes a scheduled or retrying job due now, and replays one that is a dead letter to its own group (J7).
-// It wakes one that is suspended (W8). producer is the subject of the caller's token.
+// It wakes one that is suspended (WF8). producer is the subject of the caller's token.
 //
 // Within a commit batch, ErrMustWait means that nothing has changed, and an *Unread that the job has been retried.
 func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *string) (Job, error) {

@@ -89,7 +89,7 @@ func (r *reader) rewriteOnce(x *rewriting) error {
 	})
 }
 
-// RetryFrom is Retry for a job that first forgets a step, and all that its workers have recorded after that (W8).
+// RetryFrom is Retry for a job that first forgets a step, and all that its workers have recorded after that (WF8).
 func (svc *Service) RetryFrom(ctx context.Context, scope Scope, ref Ref, step string, producer *string) (Job, error) {
 	if err := engine.MayWait(ctx); err != nil {
 		return Job{}, err

@@ -26,7 +26,7 @@ func (r *reader) runOf(v *status) (run state.Run, found bool) {
 	return run, found
 }
 
-// newRun returns a run for a job of a queue, which must be able to have one (W1).
+// newRun returns a run for a job of a queue, which must be able to have one (WF1).
 func (r *reader) newRun(q *state.Queue, job outcome.Job) (state.Run, error) {
 	if err := r.checkRuns(r.scope.Queue, q); err != nil {
 		return state.Run{}, err

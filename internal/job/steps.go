@@ -9,7 +9,7 @@ import (
 	"queend/internal/state"
 )
 
-// Step is an entry that a worker records (W2).
+// Step is an entry that a worker records (WF2).
 type Step struct {
 	journal.Entry
 	Sequence int64
@@ -22,8 +22,8 @@ type Step struct {
 // MaxDelayMS bounds a sleep or a timeout to about a hundred years.
 const MaxDelayMS = 100 * 366 * state.Day / state.Millisecond
 
-// Record adds an entry to the journal of a running job, and reports whether that is cancelled (W3). The job is named as
-// for its progress.
+// Record adds an entry to the journal of a running job, and reports whether that is cancelled (WF3). The job is named
+// as for its progress.
 func (svc *Service) Record(ctx context.Context, held Report, step *Step) (cancelled bool, err error) {
 	if err := step.check(); err != nil {
 		return false, err

@@ -21,7 +21,7 @@ import (
 // A job that stayed an open message while it sleeps would take memory in its cursor, and hold back the retention of all
 // later ones. A suspension therefore ends the message, and the job goes on as a timer.
 
-// Suspension says when a job wakes (W5).
+// Suspension says when a job wakes (WF5).
 type Suspension struct {
 	Until         int64  // a wall time, or 0
 	Events        *int64 // when it has had more than these
@@ -54,7 +54,7 @@ func (svc *Service) Suspend(ctx context.Context, held Report, s Suspension) (now
 	return now, err
 }
 
-// Restart gives a running job a new payload and an empty journal, and suspends it for no time (W8).
+// Restart gives a running job a new payload and an empty journal, and suspends it for no time (WF8).
 func (svc *Service) Restart(ctx context.Context, held Report, payload []byte) (now State, err error) {
 	if timer.TooDeep(payload) {
 		return "", badRequest("payload has more than %d levels", timer.MaxDepth)
@@ -154,7 +154,10 @@ func (r *reader) setPayload(body *state.TimerBody, payload []byte) error {
 	} else if body.Encrypted {
 		size = encryption.PlainSize(body.Payload)
 	}
-	return r.svc.producer.CheckPayloadOf("a job that is suspended", size, body.Headers)
+	if err := r.svc.producer.CheckPayloadOf("a job that is suspended", size, body.Headers); err != nil {
+		return engine.Refuse(engine.CodePayloadTooLarge, err.Error()) // not in the form of the routes of timers
+	}
+	return nil
 }
 
 // waitFor notes in a run what it waits for, and returns for how long at most.
@@ -198,7 +201,7 @@ func (r *reader) cancelHeld(held *heldJob, isReplaced bool) {
 	r.svc.engine.Commit(rec)
 }
 
-// hurry commits the end of the sleeps and timeouts of a suspended job, and wakes it (W8).
+// hurry commits the end of the sleeps and timeouts of a suspended job, and wakes it (WF8).
 func (r *reader) hurry(v *status) error {
 	run, found := r.runOf(v)
 	if err := engine.MayWait(r.ctx); err != nil || !found { // the firing that follows may have to

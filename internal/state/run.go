@@ -19,7 +19,8 @@ func (k RunKey) key() Key { return Key{Tenant: k.Tenant, Space: k.Queue, Name: s
 
 func (k RunKey) compare(other *RunKey) int {
 	return cmp.Or(
-		bytes.Compare(k.ID[:], other.ID[:]), cmp.Compare(k.Queue, other.Queue), bytes.Compare(k.Tenant[:], other.Tenant[:]),
+		bytes.Compare(k.ID[:], other.ID[:]), cmp.Compare(k.Queue, other.Queue),
+		bytes.Compare(k.Tenant[:], other.Tenant[:]),
 	)
 }
 
@@ -64,7 +65,7 @@ type Run struct {
 	Confidential bool `dump:"confidential,omitzero"` // its journal has the result of a child in an encrypted queue
 }
 
-// Journal says where the entries of a run are, and how much of its limits they use (W9).
+// Journal says where the entries of a run are, and how much of its limits they use (WF9).
 type Journal struct {
 	Last       Address `dump:"last"` // of the newest chunk; zero if there is none
 	Length     int64   `dump:"length"`

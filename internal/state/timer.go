@@ -20,7 +20,7 @@ type Timer struct {
 	BodyBytes int64 `dump:"bodyBytes"`
 	// JobHash finds the timer by the id of its job. It is 0 in a timer from before format 7.
 	JobHash uint64 `dump:"jobHash,omitzero"`
-	// Wakes says that the timer is a suspended job (W5). It needs a JobHash.
+	// Wakes says that the timer is a suspended job (WF5). It needs a JobHash.
 	Wakes bool `dump:"wakes,omitzero"`
 	// After a refused firing (T15), or while it follows another job (J11):
 	RetryAt   int64  `dump:"retryAt,omitzero"`

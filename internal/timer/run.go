@@ -5,7 +5,7 @@ import (
 	"queend/internal/state"
 )
 
-// The job of a timer may have a journal or a parent (W5). The caller of these functions holds the lock.
+// The job of a timer may have a journal or a parent (WF5). The caller of these functions holds the lock.
 
 // runOf returns the run whose job a timer pushes.
 func (svc *Service) runOf(f *firing) (state.Run, bool) {

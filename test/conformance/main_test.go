@@ -114,7 +114,7 @@ type outcome struct {
 var rulePrefix = regexp.MustCompile(`^Test(([A-Z]+)[0-9]+)_`)
 
 // ruleKinds are the letters of rules, in the order of the report.
-var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST", "FL", "W", "G", "SQ", "OS", "B", "E", "J"}
+var ruleKinds = strings.Fields("R A S F K T X L ST FL W G SQ OS B E J WF")
 
 // record notes the outcome of t under its own rule and those it also covers.
 func record(t *testing.T, also ...string) {

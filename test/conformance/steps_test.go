@@ -8,7 +8,7 @@ import (
 	"gotest.tools/v3/assert"
 )
 
-func TestW3_AnEntryWithAMistakeChangesNothing(t *testing.T) {
+func TestWF3_AnEntryWithAMistakeChangesNothing(t *testing.T) {
 	e := shared(t)
 	q := e.jobQueue("a")
 	lease := quote(e.pop(q).want("a").lease)
@@ -39,7 +39,7 @@ func TestW3_AnEntryWithAMistakeChangesNothing(t *testing.T) {
 	e.job(q, "a").is("state", "running")
 }
 
-func TestW7_AJobWaitsForAnEventAndForAChild(t *testing.T) {
+func TestWF7_AJobWaitsForAnEventAndForAChild(t *testing.T) {
 	e := shared(t)
 	q, kids := e.jobQueue("a"), e.queue()
 	held := e.pop(q).want("a")
@@ -56,7 +56,8 @@ func TestW7_AJobWaitsForAnEventAndForAChild(t *testing.T) {
 	send("/steps", `"sequence":3,"kind":"received","name":"ok","number":1`)
 	send("/steps", `"sequence":4,"kind":"children","name":"pack","items":[{"queue":`+quote(kids)+`,"payload":1}]`)
 	send("/suspend", `"childrenEnded":1`)
-	child := e.get(jobPath(q, "a", "/children")).obj(200).list("jobs")[0].is("queue", kids, "state", "waiting").str("id")
+	children := e.get(jobPath(q, "a", "/children")).obj(200).list("jobs")
+	child := children[0].is("queue", kids, "state", "waiting").str("id")
 	taken := e.pop(kids).want(child)
 	accepted(e.ackItems("", ackItem(child, taken.pid(), taken.lease, "completed", `"result":"label"`))...)
 
@@ -72,4 +73,29 @@ func TestW7_AJobWaitsForAnEventAndForAChild(t *testing.T) {
 	entries[1].is("event", "ok").hasKeys("until")
 	entries[2].is("value", "ann", "id", "e1", "number", 1)
 	entries[5].is("queue", kids, "id", child, "state", "completed", "value", "label")
+}
+
+func TestWF8_ARestartEmptiesTheJournal(t *testing.T) {
+	e := shared(t)
+	q := e.jobQueue("a")
+	lease := `{"leaseId":` + quote(e.pop(q).want("a").lease)
+	e.post(jobPath(q, "a", "/steps"), lease+`,"sequence":1,"kind":"step","name":"n","value":1}`).obj(200)
+	e.post(jobPath(q, "a", "/restart"), lease+`,"payload":{"round":2}}`).obj(200).is("state", "suspended")
+	e.pop(q, "wait=true", "timeout=20000").want("a").msgs[0].at("data").is("round", 2)
+	e.get(jobPath(q, "a", "/journal")).obj(200).is("length", 0, "generation", 1)
+}
+
+func TestWF5_ASuspendedJobMovesToAnotherQueueWithItsJournal(t *testing.T) {
+	e := shared(t)
+	from, to := e.jobQueue("a"), e.jobQueue("other")
+	lease := `{"leaseId":` + quote(e.pop(from).want("a").lease)
+	e.post(jobPath(from, "a", "/steps"), lease+`,"sequence":1,"kind":"step","name":"n","value":7}`).obj(200)
+	e.post(jobPath(from, "a", "/suspend"), lease+`,"events":0}`).obj(200)
+	run := e.post("/internal/export/runs", `{"queue":`+quote(from)+`}`).obj(200).list("runs")[0].text()
+	for _, stored := range []int{1, 0} {
+		e.post("/internal/import/runs", `{"queue":`+quote(to)+`,"runs":[{"run":`+run+`}]}`).obj(200).
+			is("stored", stored)
+	}
+	e.job(to, "a").is("state", "suspended")
+	e.get(jobPath(to, "a", "/journal")).obj(200).list("entries")[0].is("name", "n", "value", 7)
 }

@@ -40,7 +40,7 @@ func runsAfter(last int64) (s runsState) {
 }
 
 // checkRuns checks that each call is whole or absent, and that the new broker does what the cut has left undone: it
-// reports each child once, cancels the descendants and loses no wake (W3 to W8).
+// reports each child once, cancels the descendants and loses no wake (WF3 to WF8).
 func (c *checker) checkRuns() {
 	ctx := context.Background()
 	possible := possibleStates(c.certain, "runs", runsAfter)

@@ -118,7 +118,7 @@ var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx
 	httpx.AnswerBody("retry", retryJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
 	httpx.Batches, httpx.Audit{Action: "job.retry"})
 
-// retryJob follows the rules J7 and W8.
+// retryJob follows the rules J7 and WF8.
 func retryJob(ctx context.Context, r *httpx.Request, body *retryRequest) (*wire.Job, error) {
 	scope, ref, err := auditedTarget(r, &body.jobSelector)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn/journal", httpx.ReadOnly, httpx.ByPath,
 	httpx.Answer("journal", getJournal), httpx.Awaits|httpx.Strict, selectorParams+" leaseId from:integer earlier")
 
-// getJournal follows rule W2.
+// getJournal follows rule WF2.
 func getJournal(ctx context.Context, r *httpx.Request) (*wire.Journal, error) {
 	q := job.JournalQuery{From: r.Query.Int("from", 0), Earlier: r.Query.Text("earlier", "")}
 	if q.From < 0 {
@@ -49,7 +49,7 @@ func entryOf(x *journal.Entry) wire.JournalEntry {
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn/children", httpx.ReadOnly, httpx.ByPath,
 	httpx.Answer("children", listChildren), httpx.Strict, selectorParams+" after:integer limit:integer")
 
-// listChildren follows rule W7.
+// listChildren follows rule WF7.
 func listChildren(ctx context.Context, r *httpx.Request) (*wire.Children, error) {
 	after, limit := r.Query.Int("after", 0), r.Query.Limit(100, maxIDs)
 	if after < 0 {

@@ -47,7 +47,7 @@ func (t *looseText) Decode(f httpx.Field) error {
 	return nil
 }
 
-// check refuses the members that do not belong to the kind of an entry, and requires those that it needs (W2).
+// check refuses the members that do not belong to the kind of an entry, and requires those that it needs (WF2).
 func (s *stepRequest) check(kind journal.Kind) error {
 	for _, member := range [...]struct {
 		name                  string
@@ -93,7 +93,7 @@ func (s *stepRequest) step() (*job.Step, error) {
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/steps", httpx.ReadWrite, httpx.ByHandler,
 	httpx.AnswerBody("step", recordStep), httpx.Awaits|httpx.Batches|httpx.Strict, selectorParams)
 
-// recordStep follows rule W3.
+// recordStep follows rule WF3.
 func recordStep(ctx context.Context, r *httpx.Request, body *stepRequest) (*wire.ProgressStored, error) {
 	held, err := body.held(r)
 	if err != nil {
@@ -123,7 +123,7 @@ type suspendRequest struct {
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/suspend", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("suspend", suspendJob), httpx.Awaits|httpx.Batches|httpx.Strict, selectorParams)
 
-// suspendJob follows rule W5.
+// suspendJob follows rule WF5.
 func suspendJob(ctx context.Context, r *httpx.Request, body *suspendRequest) (*wire.Suspended, error) {
 	held, err := body.held(r)
 	if err != nil {
@@ -145,7 +145,7 @@ type restartRequest struct {
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/restart", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("restart", restartJob), httpx.Awaits|httpx.Strict, selectorParams)
 
-// restartJob follows rule W8.
+// restartJob follows rule WF8.
 func restartJob(ctx context.Context, r *httpx.Request, body *restartRequest) (*wire.Suspended, error) {
 	held, err := body.held(r)
 	if err != nil {
@@ -165,7 +165,7 @@ type eventRequest struct {
 var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/events", httpx.WriteOnly, httpx.ByPath,
 	httpx.AnswerBody("event", sendEvent), httpx.Awaits|httpx.Batches|httpx.Strict, selectorParams)
 
-// sendEvent follows rule W6.
+// sendEvent follows rule WF6.
 func sendEvent(ctx context.Context, r *httpx.Request, body *eventRequest) (*wire.EventStored, error) {
 	scope, ref, err := body.target(r)
 	if err != nil {

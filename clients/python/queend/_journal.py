@@ -26,7 +26,7 @@ class Event:
 
 @dataclass(frozen=True)
 class JournalEntry:
-    """One fact about a job with steps. Rule W2 of docs/rules/step-rules.md says which members each kind has."""
+    """One fact about a job with steps. Rule WF2 of docs/rules/step-rules.md says which members each kind has."""
 
     index: int
     kind: str  # "step", "sleep", "wait", "received", "children", "event" or "child"

@@ -1,4 +1,4 @@
-"""The durable steps, sleeps, events and children of one delivery (rule W4 of docs/rules/step-rules.md)."""
+"""The durable steps, sleeps, events and children of one delivery (rule WF4 of docs/rules/step-rules.md)."""
 
 import asyncio
 import contextlib

@@ -122,7 +122,7 @@ export interface FoundJobs {
   partial?: boolean;
 }
 
-/** One fact about a job with steps. Rule W2 of docs/rules/step-rules.md says which members each kind has. */
+/** One fact about a job with steps. Rule WF2 of docs/rules/step-rules.md says which members each kind has. */
 export interface JournalEntry {
   index: number;
   kind: 'step' | 'sleep' | 'wait' | 'received' | 'children' | 'event' | 'child';

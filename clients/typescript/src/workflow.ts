@@ -1,4 +1,4 @@
-// The durable steps, sleeps, events and children of one delivery (rule W4 of docs/rules/step-rules.md).
+// The durable steps, sleeps, events and children of one delivery (rule WF4 of docs/rules/step-rules.md).
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BOOLEAN, check, checkCount, checkOptions, FUNCTION, LIST, NAME, type Rule, type Rules } from './check.js';

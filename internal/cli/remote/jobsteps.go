@@ -50,7 +50,7 @@ func (r *Remote) addJournal(job *shownJob, ref client.JobRef) error {
 }
 
 // waitsWithoutEnd reports whether no time ends the waits of a suspended job. Its next attempt is then only the horizon
-// of timers, at which it is suspended again (W5).
+// of timers, at which it is suspended again (WF5).
 func (job *shownJob) waitsWithoutEnd() bool {
 	hasTime := func(wait timelineRow) bool { return wait.Until != 0 }
 	return job.State == client.JobSuspended && len(job.WaitsFor) > 0 && !slices.ContainsFunc(job.WaitsFor, hasTime)

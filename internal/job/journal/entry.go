@@ -6,7 +6,7 @@ import (
 	"queend/internal/disk/codec"
 )
 
-// Kind is what an Entry records (W2). Its values are on disk.
+// Kind is what an Entry records (WF2). Its values are on disk.
 type Kind uint8
 
 // The kinds of entries. Workers write those up to Children.

@@ -2,7 +2,7 @@ package journal
 
 import "slices"
 
-// Before returns a journal without the step of a name and all that workers have recorded after it (W8). The ends of
+// Before returns a journal without the step of a name and all that workers have recorded after it (WF8). The ends of
 // children go with the step that has pushed them.
 func Before(entries []Entry, name string) (kept []Entry, found bool) {
 	first := slices.IndexFunc(entries, func(x Entry) bool { return x.Kind <= Children && x.Name == name })
@@ -25,7 +25,7 @@ func Before(entries []Entry, name string) (kept []Entry, found bool) {
 	return kept, true
 }
 
-// Untaken returns the events of a journal that no wait has taken, without those that repeat an id (W8).
+// Untaken returns the events of a journal that no wait has taken, without those that repeat an id (WF8).
 func Untaken(entries []Entry) (events []Entry) {
 	taken, ids := map[int64]bool{}, map[string]bool{}
 	for i := range entries {

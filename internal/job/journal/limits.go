@@ -7,7 +7,7 @@ import (
 	"queend/internal/state"
 )
 
-// The limits of W9.
+// The limits of WF9.
 const (
 	MaxNameBytes  = 256
 	MaxValueBytes = 256 << 10

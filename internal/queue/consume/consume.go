@@ -132,7 +132,7 @@ type DeliveredFrom struct {
 	Attempt       int
 	// JobHandle is zero unless the message is a job. It works in place of PartitionUUID, and names this job alone.
 	JobHandle queend.ID
-	Journal   bool // the job has one for this group (W1)
+	Journal   bool // the job has one for this group (WF1)
 
 	marks   *state.Marks
 	firstAt int64 // the time of a job's first delivery

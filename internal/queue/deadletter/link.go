@@ -88,7 +88,7 @@ func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outc
 	w.Rename(first)
 }
 
-// moveRun gives the journal of the dead letter's job to its replay into the same queue (W8).
+// moveRun gives the journal of the dead letter's job to its replay into the same queue (WF8).
 func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 	letter, s := r.chosen, r.svc.state
 	run, found := s.RunOfLetter(letter)

@@ -108,7 +108,7 @@ func SetID(it *PushItem, id queend.ID) { it.id = id }
 // PushScheduled and nothing is stored for as long as it must wait.
 func MarkFired(it *PushItem, follows bool) { it.fired, it.follows = true, follows }
 
-// MarkWoken says that an item is a suspended job, which has held its id meanwhile and so is no duplicate (W5).
+// MarkWoken says that an item is a suspended job, which has held its id meanwhile and so is no duplicate (WF5).
 func MarkWoken(it *PushItem) { it.unchecked = true }
 
 // delayed reports whether the item may become a timer.

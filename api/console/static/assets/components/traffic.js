@@ -31,7 +31,8 @@ const RANGES = { Live: 300, '1 h': 3600, '6 h': 6 * 3600, '24 h': 24 * 3600, '7 
  * @param {string} [queue]
  */
 export function trafficCard(page, queue) {
-  const range = () => /** @type {keyof typeof RANGES} */ (Object.keys(RANGES).find((name) => name === page.params.get('range')) ?? '1 h');
+  const range = () =>
+    /** @type {keyof typeof RANGES} */ (Object.keys(RANGES).find((name) => name === page.params.get('range')) ?? '1 h');
   const body = h('div');
   let shown = new AbortController();
 
