@@ -35,7 +35,9 @@ type endings struct {
 }
 
 func newEndings(e *engine.Engine) *endings {
-	return &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
+	all := &endings{engine: e, state: e.State, Signal: make(chan struct{}, 1), later: map[state.RunKey]int64{}}
+	engine.Notify(all.Signal) // nothing is noted before the first round
+	return all
 }
 
 // Activity returns a number that changes whenever a job may have become about to wake. No backlog shows that.
@@ -85,10 +87,10 @@ func (all *endings) Passed(p *state.Partition, from, end queend.Offset) {
 	}
 }
 
-// JobsChanged notes the runs of the jobs that are done.
+// JobsChanged notes the runs of the jobs that are done, or that may expire once their lease has ended.
 func (all *endings) JobsChanged(p *state.Partition, changes []state.JobSpan) {
 	for i := 0; i < len(changes) && all.state.HasPlacedRuns(); i++ {
-		if changes[i].Done {
+		if changes[i].Done || p.ExpiresFrom(changes[i].First) {
 			all.Passed(p, changes[i].First, changes[i].Last+1)
 		}
 	}

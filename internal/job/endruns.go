@@ -22,7 +22,7 @@ const (
 	retryRunAfter = 10 * state.Second
 )
 
-// EndRuns examines the runs that may have ended (W7). It reports a child to its parent, passes a cancel down to the
+// EndRuns examines the runs that may have ended (WF7). It reports a child to its parent, passes a cancel down to the
 // children, and moves a run out of memory once neither a dead letter nor a descendant needs it.
 func (svc *Service) EndRuns(task engine.TaskKind) {
 	all, e := svc.Endings, svc.engine
@@ -220,8 +220,9 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case x.State.HasChildren(run.RunKey):
 	case !v.mayResume():
 		x.change(run).isGone = true
-	case run.HasParent():
-		x.change(run).Parent = state.Parent{}
+	case run.HasParent(): // after a retry it is a job of its own, whose new children no earlier cancel reaches
+		own := x.change(run)
+		own.Parent, own.Cancelled = state.Parent{}, false
 	}
 }
 
