@@ -416,12 +416,13 @@ func TestA4_ASignatureSelectsOneKindOfError(t *testing.T) {
 		items = append(items, ackItem(id, popped.pid(), popped.lease, "dlq", `"error":`+quote(text)))
 	}
 	e.ackItems("", items...)
-	summary := e.get("/api/v1/analytics/dlq-signatures?limit=1&queue="+q).obj(http.StatusOK).is("total", 3, "distinct", 2)
+	summary := e.get("/api/v1/analytics/dlq-signatures?limit=1&queue=" + q).obj(http.StatusOK)
+	summary.is("total", 3, "distinct", 2)
 	top := summary.list("signatures")[0].is("count", 2, "pattern", "token # expired", "error", "token 4711 expired")
 	base, signature := "/api/v1/dlq?queue="+q, top.str("signature")
 	e.get(base+"&signature="+signature).obj(http.StatusOK).is("totalCount", 2)
 	e.get(base+"&dlqId="+top.str("sampleId")).obj(http.StatusOK).is("totalCount", 1)
-	for _, invalid := range []string{"signature=", "signature=expired", "signature=0000000000000000", "dlqId=", "dlqId=7"} {
+	for _, invalid := range strings.Fields("signature= signature=expired signature=0000000000000000 dlqId= dlqId=7") {
 		e.del(base + "&" + invalid).obj(http.StatusBadRequest)
 	}
 	replay := `{"queue":` + quote(q) + `,"limit":1,"signature":`

@@ -52,9 +52,9 @@ func signaturesOf(clock broker.Clock, kinds []deadletter.ErrorKind) []signature 
 	out := make([]signature, len(kinds))
 	for i, k := range kinds {
 		out[i] = signature{
-			Error: k.Error, Count: k.Count, First: httpx.InstantOf(clock, k.First), Last: httpx.InstantOf(clock, k.Last),
-			Groups: len(k.Groups), Sample: k.Newest.String(), Signature: fmt.Sprintf("%016x", k.Signature),
-			Pattern: k.Pattern,
+			Error: k.Error, Count: k.Count, Groups: len(k.Groups), Sample: k.Newest.String(),
+			First: httpx.InstantOf(clock, k.First), Last: httpx.InstantOf(clock, k.Last),
+			Signature: fmt.Sprintf("%016x", k.Signature), Pattern: k.Pattern,
 		}
 	}
 	return out

@@ -17,7 +17,7 @@ func TestA4_APatternLeavesOutIdsNumbersAndTheStack(t *testing.T) {
 		"job abcdefab-4bb6-7553-8000-b3a771e9764e is gone":          "job # is gone",
 		"dial tcp 10.0.0.7:5432: refused":                           "dial tcp #:#: refused",
 		"No such customer: cus_NffrFeUfNV2Hib":                      "No such customer: cus_#",
-		"S3ServiceException: sha256 of the utf8 text differs":       "S3ServiceException: sha256 of the utf8 text differs",
+		"S3ServiceException: sha256 of utf8":                        "S3ServiceException: sha256 of utf8",
 		"Größe 12 fehlt":                                            "Größe # fehlt",
 	} {
 		assert.Equal(t, PatternOf(text), want)

@@ -10,7 +10,13 @@ import { compactJSON, indentedTokens, textOf, withPayload } from '../lib/rawjson
 
 /**
  * What a list of dead letters, its count and its actions all send to the broker.
- * @typedef {{queue: string, consumerGroup?: string, partition?: string, errorContains?: string, signature?: string, dlqId?: string}} Filter
+ * @typedef {object} Filter
+ * @property {string} queue
+ * @property {string} [consumerGroup]
+ * @property {string} [partition]
+ * @property {string} [errorContains]
+ * @property {string} [signature]
+ * @property {string} [dlqId]
  */
 
 /** The longest payload that can be edited, in characters. */

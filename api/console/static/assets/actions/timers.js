@@ -29,7 +29,8 @@ export const cancelTimers = (queue, searched) => openAction({
   title: `Cancel timers of “${queue}”`,
   fields: [
     field('Only keys that begin with', input('prefix', { value: searched.get('prefix') })),
-    field('Only keys that contain', input('contains', { value: searched.get('contains') }), 'Leave both empty to cancel all.'),
+    field('Only keys that contain', input('contains', { value: searched.get('contains') }),
+      'Leave both empty to cancel all.'),
   ],
   confirm: 'Remove the timers',
   danger: true,

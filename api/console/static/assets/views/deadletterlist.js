@@ -22,7 +22,8 @@ import { refreshAll, Source } from '../lib/source.js';
  * @returns {import('../actions/deadletters.js').Filter}
  */
 export function filterOf({ params }, queue) {
-  const { errorContains, signature, dlqId, partition, consumerGroup } = Object.fromEntries([...params].filter(([, value]) => value));
+  const given = Object.fromEntries([...params].filter(([, value]) => value));
+  const { errorContains, signature, dlqId, partition, consumerGroup } = given;
   return { queue, errorContains, signature, dlqId, partition, consumerGroup: groupNamed(consumerGroup) };
 }
 
@@ -45,11 +46,19 @@ export function lettersCard(page, queue) {
   }, 5);
 
   return card('Dead letters',
-    filters(page, { refresh: refreshAll }, [{ name: 'errorContains', label: 'Error contains' }, { name: 'consumerGroup', label: 'Group' }, { name: 'partition', label: 'Partition' }]),
+    filters(page, { refresh: refreshAll }, [
+      { name: 'errorContains', label: 'Error contains' },
+      { name: 'consumerGroup', label: 'Group' },
+      { name: 'partition', label: 'Partition' },
+    ]),
     source.view(({ filter, messages, totalCount }) => [
       totalCount > 0 && bulkBar(filter, totalCount, ticks.among(messages)),
       messages.length === 0 ? empty(totalCount > 0 ? 'This page is empty' : 'No dead letter matches') : table('Dead letters', messages, [
-        may('work') && { title: ticks.box(messages, 'Select this page'), style: 'tick', cell: (l) => ticks.box([l], `Select ${clip(l.transactionId, 100)}`) },
+        may('work') && {
+          title: ticks.box(messages, 'Select this page'),
+          style: 'tick',
+          cell: (l) => ticks.box([l], `Select ${clip(l.transactionId, 100)}`),
+        },
         { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
         { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
         { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
@@ -67,7 +76,9 @@ export function lettersCard(page, queue) {
  * @param {DeadLetter[]} selected
  */
 const bulkBar = (filter, total, selected) => h('div', { class: 'bulk-bar row' },
-  h('span', {}, selected.length > 0 ? `${count(selected.length)} of ${count(total)} selected` : plural(total, isNarrowed(filter) ? 'matching dead letter' : 'dead letter')),
+  h('span', {}, selected.length > 0
+    ? `${count(selected.length)} of ${count(total)} selected`
+    : plural(total, isNarrowed(filter) ? 'matching dead letter' : 'dead letter')),
   isNarrowed(filter) && link(href(['dead-letters'], { queue: filter.queue }), 'Show all'),
   may('work') && (selected.length > 0
     ? [button('Replay the selection', () => replaySelection(selected), 'small primary'), button('Delete the selection', () => deleteSelection(selected), 'small danger')]

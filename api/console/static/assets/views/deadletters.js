@@ -51,8 +51,10 @@ const ERRORS = 8;
  * @param {string} queue
  */
 function errorsCard(page, queue) {
-  const source = new Source(page, (signal) =>
-    get('/api/v1/analytics/dlq-signatures', { ...filterOf(page, queue), signature: undefined, limit: ERRORS }, signal), 10);
+  const source = new Source(page, (signal) => {
+    const filter = { ...filterOf(page, queue), signature: undefined };
+    return get('/api/v1/analytics/dlq-signatures', { ...filter, limit: ERRORS }, signal);
+  }, 10);
   return source.extra(({ signatures, distinct }) => distinct > 0 && card('By error',
     note(distinct > ERRORS && `The ${ERRORS} most frequent of ${plural(distinct, 'error')}.`),
     h('div', { class: 'errors' }, signatures.map(({ signature, pattern, count: n, lastSeen }) => {

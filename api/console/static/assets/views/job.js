@@ -142,7 +142,8 @@ function details(job, groups) {
     [nextAttemptLabel(job), moment(job.nextAttemptAt, upcoming)],
     ['Ended', moment(job.endedAt)],
     ['Message', message && link(messageHref(message), `${message.partition}, offset ${message.offset}`)],
-    ['Dead letter', deadLetterId && link(href(['dead-letters'], { queue, dlqId: deadLetterId, show: deadLetterId }), 'Show the dead letter')],
+    ['Dead letter', deadLetterId
+      && link(href(['dead-letters'], { queue, dlqId: deadLetterId, show: deadLetterId }), 'Show the dead letter')],
     ['Timer', timerKey && link(href(['timers', queue, timerKey]), 'Show the timer')],
   ]);
 }

@@ -164,7 +164,8 @@ const bulkBar = (state, selected, groups, ticks) => h('div', { class: 'bulk-bar 
     selected.every(canRetry) && button(
       state === 'scheduled' ? 'Run the selection now' : `${retryLabel(selected[0])} the selection`,
       () => retryJobs(selected, () => ticks.clear()), 'small primary'),
-    selected.every(canCancel) && button('Cancel the selection', () => cancelJobs(selected, groups, () => ticks.clear()), 'small danger'),
+    selected.every(canCancel)
+      && button('Cancel the selection', () => cancelJobs(selected, groups, () => ticks.clear()), 'small danger'),
   ]);
 
 /**
