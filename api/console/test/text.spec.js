@@ -47,6 +47,10 @@ test.describe('with markup and the syntax of URLs in every field', () => {
     await ui.open('dead-letters');
     await ui.link(queue).click();
     await ui.card('By error').getByRole('link').click();
+    await expect(ui.card('By error').getByRole('link')).toContainText(error.replace('%2F', '%#'));
+    await page.getByLabel('Error contains').fill(error);
+    await page.waitForURL(/errorContains/);
+    await page.reload();
     await expect(page.getByLabel('Error contains')).toHaveValue(error);
     await ui.button(`dead ${id}`).click();
     await expectText(error, group, header, value, JSON.stringify(payload));
@@ -187,7 +191,7 @@ test('a stack trace keeps its lines wherever it is shown', async ({ ui, page, br
   await expectTrace(page.locator('.findings'));
   await expectTrace(ui.rows('Partitions'));
   await ui.open('dead-letters?queue=orders');
-  await expectTrace(ui.card('By error'));
+  await expect(ui.card('By error').getByRole('link')).toHaveText(/^1TypeError: no totallatest/);
   await expectTrace(ui.rows('Dead letters'));
   await ui.button('dead').click();
   await expectTrace(ui.dialog);

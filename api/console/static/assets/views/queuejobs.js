@@ -31,7 +31,7 @@ const [SAMPLED, RARE] = [['completed', 'skipped', 'done'], ['skipped', 'done']];
  */
 export function jobsTab(page, queue) {
   /** @type {Ticks<Job>} */
-  const ticks = new Ticks(keyOf, () => list.redraw());
+  const ticks = new Ticks((job) => keyOf(job), () => list.redraw());
   const payloadsOf = payloadCache();
 
   // Counting costs more than listing, and must not slow down the progress bars.
