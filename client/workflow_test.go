@@ -443,7 +443,9 @@ func TestReplayStepsStartsTheHandlerAgainAfterEachStep(t *testing.T) {
 
 func TestChangedCodeStrandsNoJob(t *testing.T) {
 	r := newRig(t)
-	old := r.workflow("j", func(ctx context.Context, w *workflow, _ Message) (any, error) {
+	r.pushJobs(nil, "j")
+	brief := ConsumeOptions{Lease: 3 * time.Second} // its last pop may claim the job after it has gone
+	old := r.runWorkflow(r.direct, brief, func(ctx context.Context, w *workflow, _ Message) (any, error) {
 		if _, err := w.steps(ctx, "a removed b"); err != nil {
 			return nil, err
 		}
