@@ -35,6 +35,7 @@ type Job struct {
 	Partition string   `json:"partition"`
 	Group     string   `json:"group"`
 	State     JobState `json:"state,omitempty"` // absent for an unknown id among several
+	Name      string   `json:"name,omitempty"`  // of a named job, if the payload was asked for
 
 	CancelRequested bool   `json:"cancelRequested,omitempty"` // it is running, and its worker should stop
 	Attempts        int64  `json:"attempts,omitempty"`

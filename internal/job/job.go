@@ -1,5 +1,5 @@
 // Package job follows single messages by their transaction ids: it tells their state, waits for their end, lists,
-// cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J13.
+// cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J14.
 //
 // An unfinished job is a timer, or a message whose state is in the cursor of its group and in the annotations. A
 // finished one has a recorded end (package outcome). Every request and listing asks the same function, reader.statusOf.
@@ -11,6 +11,7 @@
 //	wait.go              long polls, and what wakes them
 //	list.go, sources.go  the pages of jobs in one state
 //	count.go             how many there are in each
+//	statistics.go        the newest ends by name; statisticsread.go finds them, with visit.go
 //	cancel.go, retry.go, delete.go, progress.go
 //	export.go, import.go the outcomes in an export
 //	sweep.go             removing the annotations and links that are no longer needed
@@ -128,6 +129,7 @@ type Job struct {
 	PartitionUUID queend.ID
 	Offset        queend.Offset
 
+	Name               string // that a client has given it; it is read with the payload
 	Attempts, Failures int64
 	Error              string
 	LastError          string // of a worker, if Error is the broker's

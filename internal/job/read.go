@@ -176,7 +176,7 @@ func (r *reader) present(v *status) Job {
 		plain, _ := keys.Decrypt(*value)
 		*value = bytes.Clone(plain) // or it would keep a whole block in memory
 	}
-	job.History = r.presentHistory(v.history)
+	job.Name, job.History = nameOf(v.headers), r.presentHistory(v.history)
 	job.ID, job.Current.ID = bytes.Clone(job.ID), bytes.Clone(job.Current.ID)
 	times := [...]*int64{&job.CreatedAt, &job.StartedAt, &job.NextAttemptAt, &job.LeaseExpiresAt, &job.EndedAt}
 	for _, at := range times {

@@ -21,6 +21,7 @@ type status struct {
 	letterGroup  string              // of Job.DeadLetter
 	lostAt       int64               // when the lease of its last delivery has expired, if that is how it ended
 	history      []outcome.Entry     // if it was asked for
+	headers      []byte              // with the payload
 	changes      int64               // when the state changes by itself, or 0
 	awaitsLetter bool                // it has expired, and the next pop makes it a dead letter
 }
@@ -60,7 +61,7 @@ func (r *reader) statusOf(g *state.Group, s subject) status {
 		v.PartitionUUID, v.Offset, v.Current.Partition = p.UUID, off, p.Name
 		if r.payloads {
 			m, _ := r.message(p, off)
-			v.Payload = m.Payload
+			v.Payload, v.headers = m.Payload, m.Headers
 		}
 	}
 	if p != nil {
@@ -249,7 +250,7 @@ func (r *reader) addLetter(v *status, letter *state.DeadLetter) {
 		v.State = Expired
 	}
 	if r.payloads {
-		v.Payload = d.Payload
+		v.Payload, v.headers = d.Payload, d.Headers
 	}
 }
 
@@ -278,7 +279,7 @@ func (r *reader) statusOfTimer(g *state.Group, t *state.ScheduledJob) status {
 		v.State, v.Timer = Suspended, ""
 	}
 	if r.payloads {
-		v.Payload = timer.PayloadOf(&t.Message)
+		v.Payload, v.headers = timer.PayloadOf(&t.Message), t.Message.Headers
 	}
 	if cancel, found := r.State.JobAnnotation(timerCancelKey(g, t)); found && t.Message.IsCancelledBy(&cancel) {
 		v.State, v.NextAttemptAt, v.EndedAt = Cancelled, 0, cancel.Time

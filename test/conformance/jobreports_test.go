@@ -25,3 +25,15 @@ func TestS6_TheRoutesOfAJobTakeTheIDThatAPopGave(t *testing.T) {
 		t.Errorf("%d dead letters are left, and the diagnosis is %v", letters, d)
 	}
 }
+
+func TestJ14_TheStatisticsOfAJobQueueAreByName(t *testing.T) {
+	e := shared(t)
+	q := e.jobQueue("plain")
+	e.pushItems(`{"queue":` + quote(q) + `,"transactionId":"a","payload":1,"headers":{"queen:job":"mail"}}`)
+	e.ack("", e.pop(q, "batch=2"), "plain=completed", "a=dlq")
+	e.job(q, "a", "payload=true").is("name", "mail")
+	s := e.get("/api/v1/jobs/"+seg(q)+"?statistics=true").obj(http.StatusOK).at("statistics").is("partial", false)
+	s.at("all").is("completed", 1, "failed", 1, "failedAttempts", 1).hasKeys("waitSeconds runSeconds points")
+	s.at("names", 0).is("name", "mail", "completed", 0, "failed", 1)
+	s.at("names", 1).is("completed", 1).lacks("name")
+}

@@ -27,6 +27,7 @@ func (s *loadedBroker) jobCases() []boundsCase {
 		simply("GET /api/v1/jobs/{queue}", "largest page", "scratch?state=waiting&limit=1000", "", `"waiting"`, n),
 		fixed("GET /api/v1/jobs/{queue}", "no match, with counts", "wide?group=w0&state=cancelled&counts=true", "",
 			`"jobs":[]`, 1),
+		{route: "GET /api/v1/jobs/{queue}", form: "statistics", after: s.dropScratch, prepare: s.endNamedJobs},
 		refusedWith(404, fixed("POST "+one+"/cancel", "unknown, many groups", "fan ghost", "", "has no job", 1)),
 		simply("POST "+one+"/cancel", "", "scratch 0", "", `"groups"`, 1),
 		onScratch("POST "+one+"/retry", "dead letter", func() boundsRequest {
@@ -56,4 +57,16 @@ func (s *loadedBroker) jobCases() []boundsCase {
 		fixed("POST /internal/export/jobs", "outcomes of dead letters", "", `{"queue":"dead"}`, `"outcomes"`, 1),
 		simply("POST /internal/import/jobs", "most outcomes", "", string(outcomes), fmt.Sprintf(`"stored":%d`, n), 1),
 	}
+}
+
+// endNamedJobs completes jobs that each have a long name of their own, and returns the request for their statistics.
+func (s *loadedBroker) endNamedJobs() boundsRequest {
+	n := min(20*s.batch, 20_000)
+	s.fill(n, func(i int) string {
+		return fmt.Sprintf(`{"queue":"scratch","preset":"jobs","headers":{"queen:job":"%-300d"},"payload":1}`, i)
+	})
+	for left := n; left > 0; {
+		left -= max(len(s.pop("scratch", "autoAck=true&batch=1000").Messages), 1)
+	}
+	return boundsRequest{"/api/v1/jobs/scratch?statistics=true", nil, `"name"`, 50}
 }

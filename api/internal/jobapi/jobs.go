@@ -19,6 +19,7 @@ func jobOf(queue string, j *job.Job) wire.Job {
 		StartedAt: wire.Instant(j.StartedAt).String(), NextAttemptAt: wire.Instant(j.NextAttemptAt).String(),
 		LeaseExpiresAt: wire.Instant(j.LeaseExpiresAt).String(), EndedAt: wire.Instant(j.EndedAt).String(),
 		Progress: j.Progress, Result: j.Result, Payload: j.Payload, Incomplete: j.Incomplete, TimerKey: j.Timer,
+		Name: j.Name,
 	}
 	if j.Offset != queend.NoOffset {
 		out.Message = wire.JobMessage{

@@ -172,23 +172,25 @@ type jobPage struct {
 
 	Counts        map[string]int64 `json:"counts,omitempty"`
 	CountsPartial bool             `json:"countsPartial,omitempty"`
+
+	Statistics *jobStatistics `json:"statistics,omitempty"` // only of a job queue
 }
 
 var _ = Routes.Add("GET /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("jobs", listJobs),
-	httpx.Strict, httpx.Params("state group after limit:integer counts:boolean"))
+	httpx.Strict, httpx.Params("state group after limit:integer counts:boolean statistics:boolean"))
 
-// listJobs follows rule J9.
+// listJobs follows rules J9 and J14.
 func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
 	q := &r.Query
 	query := job.ListQuery{State: job.State(q.Text("state", "")), After: q.Text("after", "")}
 	query.Limit = q.Limit(100, maxIDs)
-	wantsCounts := q.Flag("counts", false)
+	wantsCounts, wantsStatistics := q.Flag("counts", false), q.Flag("statistics", false)
 	scope, _, err := jobSelector{}.target(r)
 	if err != nil {
 		return nil, err
 	}
 	page := &jobPage{Jobs: []wire.Job{}}
-	if query.State != "" || !wantsCounts {
+	if wantsSums := wantsCounts || wantsStatistics; query.State != "" || !wantsSums {
 		query.Scope = scope
 		found, err := r.Broker.Jobs.List(ctx, query)
 		if err != nil {
@@ -201,6 +203,9 @@ func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
 	}
 	if wantsCounts {
 		err = page.addCounts(ctx, r, scope)
+	}
+	if wantsStatistics && err == nil {
+		err = page.addStatistics(ctx, r, scope)
 	}
 	return page, err
 }

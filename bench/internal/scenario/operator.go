@@ -44,6 +44,7 @@ var operatorRequests = []string{
 	"GET /api/v1/resources/queues/backlog/partitions?limit=50",
 	"GET /api/v1/resources/timers",
 	"GET /api/v1/jobs/backlog?counts=true",
+	"GET /api/v1/jobs/backlog?statistics=true",
 	"GET /api/v1/jobs/backlog?state=waiting&limit=50",
 	"GET /api/v1/jobs?id=last",
 	"GET /api/v1/messages?queue=backlog&from=1970-01-02&limit=50",

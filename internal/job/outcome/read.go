@@ -44,6 +44,20 @@ func Partition(s *state.State, g *state.Group, kind Kind) *state.Partition {
 	return outcomePartitionOf(s, g, contents[kind])
 }
 
+// Partitions returns the partitions with a group's entries of some kinds, and those with its ranges.
+func Partitions(s *state.State, g *state.Group, kinds []Kind) (all []*state.Partition) {
+	names := slices.Clone(rangeContents[:])
+	for _, kind := range kinds {
+		names = append(names, contents[kind])
+	}
+	for _, content := range names {
+		if p := outcomePartitionOf(s, g, content); p != nil && !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
 // HasUnusualRanges reports whether a group has ranges of messages that have failed, expired or were cancelled.
 func HasUnusualRanges(s *state.State, g *state.Group) bool {
 	outcomePartition := outcomePartitionOf(s, g, unusualRanges)
