@@ -29,6 +29,8 @@ const VIEWS = {
     ['queues/exports/jobs/running-1', 'Writing the rows', ['Cancel the job']],
     ['queues/exports/jobs/scheduled-1', 'Show the timer', ['Run now']],
     ['queues/exports/jobs/completed-1', 'Result'],
+    ['queues/exports/jobs/failed-1', 'Attempt 1'],
+    ['queues/exports/statistics', 'Outcomes per minute'],
     ['messages?by=transactionId&text=scheduled-1', 'Jobs with this id'],
   ],
   'workflows': [

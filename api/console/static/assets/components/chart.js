@@ -15,8 +15,9 @@ import { rounded } from '../lib/format.js';
  * @param {number[]} times in milliseconds, ascending
  * @param {Series[]} series
  * @param {(value: number) => string} format
+ * @param {(value: number) => string} [formatAxis]
  */
-export function chart(title, times, series, format) {
+export function chart(title, times, series, format, formatAxis = rounded) {
   const top = ceiling(Math.max(0, ...series.flatMap(({ values }) => values.map(Number))));
   const [first, span] = [times[0], Math.max(times[times.length - 1] - times[0], 1)];
   /** @param {number} i */
@@ -45,12 +46,13 @@ export function chart(title, times, series, format) {
 
   return h('figure', { class: 'chart' },
     h('figcaption', {}, h('span', {}, title), h('span', { class: 'legend' }, legend())),
-    h('div', { class: 'y-axis', 'aria-hidden': 'true' }, [top, top / 2, 0].map((value) => h('span', {}, rounded(value)))),
+    h('div', { class: 'y-axis', 'aria-hidden': 'true' },
+      [top, top / 2, 0].map((value) => h('span', {}, formatAxis(value)))),
     svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': `${title} over time`, onpointermove: point, onpointerleave: point },
       svg('path', { class: 'grid', d: 'M0 0H100M0 50H100M0 100H100' }),
       series.map(({ tone, values }) => stretches(values.map((value, i) => (value === null ? null : [x(i), 100 - (value / top) * 100]))).map((points) => [
         svg('path', { class: `area ${tone}`, d: `M${points[0][0]} 100L${points.join('L')}V100Z` }),
-        svg('path', { class: `curve ${tone}`, d: `M${points.join('L')}h0` }),
+        svg('path', { class: `${points.length > 1 ? 'curve' : 'curve dot'} ${tone}`, d: `M${points.join('L')}h0` }),
       ])),
       svg('path', { class: 'pointer' })),
     h('div', { class: 'x-axis', 'aria-hidden': 'true' }, [0, 0.5, 1].map((share) => h('span', {}, clock(first + share * span)))));

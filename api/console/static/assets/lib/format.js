@@ -42,6 +42,16 @@ export function duration(seconds) {
 }
 
 /**
+ * Is duration for the times of a job, which are often milliseconds.
+ * @param {number} seconds
+ */
+export function elapsed(seconds) {
+  if (seconds < 0.9995) return `${rounded(Math.max(seconds, 0) * 1000)} ms`;
+  if (seconds < 120) return `${rounded(seconds)} s`;
+  return seconds < 7200 ? `${rounded(seconds / 60)} min` : `${rounded(seconds / 3600)} h`;
+}
+
+/**
  * Says how long ago a time was, or in how long it will be.
  * @param {string} time
  * @param {string} [near] the words for a time that is too close to tell on which side of now it is

@@ -11,6 +11,7 @@ import { groupsOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
 import { groupHref, href, jobsHref, messageHref, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { refreshAll, Source } from '../lib/source.js';
+import { historyCard } from './jobhistory.js';
 import { stepsOf } from './jobsteps.js';
 
 /**
@@ -39,7 +40,8 @@ export function jobView(page, queue, id) {
     pageHead({
       title: clip(id, 100),
       trail: [['Overview', href([])], [queue, queueHref(queue)], ['Jobs', list]],
-      beside: source.extra(({ job }) => job.state && [jobBadge(job), note(JOB_STATES[job.state]?.[2])]),
+      beside: source.extra(({ job }) => job.state
+        && [full?.name && code(full.name), jobBadge(job), note(JOB_STATES[job.state]?.[2])]),
       actions: [
         source.extra((of) => groupChooser(page, of, refreshAll)),
         steps.sendButton,
@@ -84,22 +86,6 @@ const errorCard = ({ error, lastError }) => error && card('Last error', null,
 /** @param {Job} job */
 const resultCard = ({ result, group, endedAt }) => result !== undefined
   && card('Result', null, payloadView(result, `${group} ${endedAt}`, 'Result'));
-
-/** @param {Job} job */
-const historyCard = ({ history = [] }) => history.length > 0 && card('History', null,
-  h('div', { class: 'card-body stack' }, history.map(attemptView)));
-
-/** @param {NonNullable<Job['history']>[number]} attempt */
-function attemptView({ attempt, outcome, startedAt, endedAt, worker, error, log = [] }) {
-  const span = endedAt && `for ${duration((Date.parse(endedAt) - Date.parse(startedAt)) / 1000)}`;
-  const lines = log.map(({ at, line }) => [note(dateTime(at)), ` ${line}\n`]);
-  return h('div', { class: 'attempt', role: 'group', 'aria-label': `Attempt ${attempt}` },
-    h('div', {},
-      h('b', {}, `Attempt ${attempt}`, outcome && `: ${outcome}`), ' ',
-      note([dateTime(startedAt), span, worker && `by ${worker}`].filter(Boolean).join(', '))),
-    lines.length > 0 && h('pre', {}, lines),
-    error && errorText(error));
-}
 
 /** @param {Job} job */
 const payloadCard = (job) => card('Payload', null,

@@ -15,11 +15,13 @@ import { Source } from '../lib/source.js';
 import { jobsTab } from './queuejobs.js';
 import { optionsTab } from './queueoptions.js';
 import { partitionsTab } from './queuepartitions.js';
+import { statisticsTab } from './queuestatistics.js';
 import { tailTab } from './queuetail.js';
 
 /** @type {Record<string, [label: string, view: (page: Page, queue: string) => Child]>} */
 const TABS = {
   jobs: ['Jobs', jobsTab],
+  statistics: ['Statistics', statisticsTab],
   partitions: ['Partitions', partitionsTab],
   tail: ['Live tail', tailTab],
   options: ['Options', optionsTab],

@@ -3,7 +3,7 @@
 import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
 import { input, valuesOf } from '../components/form.js';
 import { groupChooser, JOB_STATES, jobBadge, jobLink, progressView } from '../components/job.js';
-import { button, card, errorStart, note, when, whenDue } from '../components/page.js';
+import { button, card, code, errorStart, note, when, whenDue } from '../components/page.js';
 import { payloadLine } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, PAGE, table } from '../components/table.js';
@@ -97,9 +97,9 @@ async function loadPage(params, after, signal) {
   }
 }
 
-/** Returns a function that gives the beginnings of payloads. A listing has none, so it asks for those of new rows. */
+/** Returns a function that gives names and the beginnings of payloads. A listing has none, so it asks for new rows. */
 function payloadCache() {
-  /** @type {Map<string, string | undefined>} */
+  /** @type {Map<string, {name?: string, text: string} | undefined>} */
   let known = new Map();
   /**
    * @param {Job[]} jobs
@@ -111,7 +111,8 @@ function payloadCache() {
       const { queue, group } = fresh[0];
       // The list is of use without them, as when they are in a bucket that fails.
       for (const job of await lookUp({ queue, group, payload: true }, fresh, signal).catch(() => [])) {
-        if (job.payload !== undefined) known.set(payloadKeyOf(job), clip(String(job.payload), 200));
+        if (job.payload === undefined) continue;
+        known.set(payloadKeyOf(job), { name: job.name, text: clip(String(job.payload), 200) });
       }
     }
     signal.throwIfAborted();
@@ -193,7 +194,7 @@ const TIMES = {
  * Returns the columns in which some job has a value.
  * @param {string} state
  * @param {Job[]} jobs
- * @param {Map<string, string | undefined>} payloads
+ * @param {Map<string, {name?: string, text: string} | undefined>} payloads
  * @returns {(import('../components/table.js').Column<Job> | false)[]}
  */
 function columns(state, jobs, payloads) {
@@ -204,11 +205,14 @@ function columns(state, jobs, payloads) {
   const time = TIMES[state];
   /** @param {Job} job */
   function payload(job) {
-    const text = payloads.get(payloadKeyOf(job));
+    const text = payloads.get(payloadKeyOf(job))?.text;
     return text === undefined ? NONE : payloadLine(text);
   }
+  /** @param {Job} job */
+  const nameOf = (job) => payloads.get(payloadKeyOf(job))?.name;
   return [
     { title: 'Id', style: 'name', cell: jobLink },
+    jobs.some(nameOf) && { title: 'Name', style: 'name wide', cell: (job) => code(nameOf(job) ?? NONE) },
     jobs.some((job) => job.partition !== DEFAULT_PARTITION)
       && { title: 'Partition', style: 'name wide', cell: (job) => job.partition },
     withProgress
