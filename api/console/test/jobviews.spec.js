@@ -325,7 +325,7 @@ test('a push shows a duplicate and replaces, and the page of the job has its his
     await broker.ack([leased], 'failed', `bounced ${attempt}`);
   }
   await ui.open('queues/mail/jobs/hello');
-  await expect(json(ui, 'Attempt 1')).toHaveText(/^Attempt 1 failed .*by w-1.* <b>line 1<\/b>\sbounced 1$/);
+  await expect(json(ui, 'Attempt 1')).toHaveText(/^Attempt 1 failed .*on w-1.* <b>line 1<\/b>\sbounced 1$/);
   await expect(json(ui, 'Attempt 2')).toContainText('<b>line 2</b> bounced 2');
   const [notice] = await broker.pop('failures', 'alerts', { wait: true });
   expect(notice.data).toMatchObject({ queue: 'mail', id: 'hello', state: 'failed' });

@@ -82,10 +82,10 @@ test('an attempt has its whole stack, its worker, its times and its log', async 
   await broker.post('jobs/mail/a/log', { leaseId, lines: ['connecting'] });
   await ui.hurry();
   await ui.open('queues/mail/jobs/a');
-  await expect(attempt(1)).toContainText(/failed for [\d.]+ m?s by w-1.*after waiting [\d.]+ m?s/);
+  await expect(attempt(1)).toContainText(/failed after [\d.]+ m?s on w-1.*after waiting [\d.]+ m?s/);
   expect(await attempt(1).locator('pre').textContent()).toBe(stack);
-  await expect(attempt(2)).toContainText(/lost for 1 s by w-2.*after the previous one. The lease expired/);
-  await expect(attempt(3)).toContainText(/running for .* by w-3.*\+[\d.]+ m?s connecting/);
+  await expect(attempt(2)).toContainText(/lost after 1 s on w-2.*after the previous one. The lease expired/);
+  await expect(attempt(3)).toContainText(/running for .* on w-3.*\+[\d.]+ m?s connecting/);
   await broker.post('jobs/mail/a/log', { leaseId, lines: ['sending'] });
   await expect(attempt(3)).toContainText('sending');
   expect(await ui.copy(attempt(3))).toMatch(/^\S+Z connecting\n\S+Z sending$/);

@@ -119,7 +119,7 @@ function details(job, groups) {
     ['Partition', job.partition],
     ['Group', groups.includes(group) ? link(groupHref({ queue, group }), groupName(group)) : null],
     ['Attempts', job.attempts && count(job.attempts)],
-    ['Failed attempts', job.retryCount && count(job.retryCount)],
+    ['Retries used', job.retryCount && count(job.retryCount)],
     ['Worker', job.worker],
     [timerKey === undefined ? 'Pushed' : 'Scheduled', moment(job.createdAt)],
     ['Started', moment(job.startedAt)],

@@ -46,7 +46,7 @@ function waitBefore({ attempt, startedAt }, previous, pushed) {
  */
 function attemptView({ attempt, outcome, startedAt, endedAt, worker, error, log = [] }, wait) {
   const [tone, meaning] = OUTCOMES[outcome ?? ''] ?? [];
-  const span = (endedAt || outcome === 'running') && `for ${between(startedAt, endedAt)}`;
+  const span = endedAt ? `after ${between(startedAt, endedAt)}` : outcome === 'running' && `for ${between(startedAt)}`;
   const label = `Attempt ${attempt}`;
   const lines = log.map(({ at, line }) =>
     [h('time', { class: 'note', datetime: at, title: dateTime(at) }, `+${between(startedAt, at)} `), `${line}\n`]);
@@ -56,7 +56,7 @@ function attemptView({ attempt, outcome, startedAt, endedAt, worker, error, log 
   return h('div', { class: 'attempt', role: 'group', 'aria-label': label },
     h('div', { class: 'row' },
       h('b', {}, label), ' ', outcome && h('span', { class: `badge ${tone}` }, outcome), ' ',
-      note([span, worker && `by ${worker}`].filter(Boolean).join(' ')),
+      note([span, worker && `on ${worker}`].filter(Boolean).join(' ')),
       (error || log.length > 0) && h('span', { class: 'copy', 'data-key': key }, copyButton('Copy', asText))),
     note(['Started ', dateTime(startedAt), wait && `, ${wait}`, '. ', meaning]),
     log.length > 0

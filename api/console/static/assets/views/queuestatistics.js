@@ -124,7 +124,7 @@ const nameTable = (rows, chosen, choose) => table('Jobs by name', rows, [
   ...TIMES.flatMap(([member, title, help]) => /** @type {const} */ (['median', 'p95']).map((figure) => ({
     title: `${title}, ${figure}`,
     help,
-    style: 'number wide',
+    style: member === 'runSeconds' && figure === 'p95' ? 'number' : 'number wide',
     cell: (/** @type {Row} */ row) => (row[member] ? elapsed(row[member][figure]) : NONE),
   }))),
 ]);
