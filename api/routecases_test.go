@@ -232,6 +232,9 @@ var routeCases = map[string]routeCase{
 	"GET /api/v1/consumer-groups/:group/queues/:queue/flow/keys": {
 		level: "RO", scope: refusesOther, doc: operation{id: "listFlowKeys"},
 	},
+	"GET /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key": {
+		level: "RO", scope: refusesOther, doc: operation{id: "getFlowKey"},
+	},
 	"PUT /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key": {
 		level: "RW", scope: refusesOther, doc: operation{id: "overrideKey"},
 	},

@@ -25,6 +25,7 @@ const (
 
 	CodeStorageUnavailable ErrorCode = "storage_unavailable" // OS25
 	CodeUndecryptable      ErrorCode = "undecryptable"       // R101
+	CodePreconditionFailed ErrorCode = "precondition_failed" // If-Match or If-None-Match does not hold
 
 	// Only for the keys of a flow policy (FL12).
 	CodeNoFlowPolicy     ErrorCode = "no_flow_policy"

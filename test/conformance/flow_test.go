@@ -64,6 +64,7 @@ func TestFL11_AKeyEndsAtTheFirstSeparator(t *testing.T) {
 	e.take(2)
 	page := e.get(e.path+"/keys?limit=1").obj(http.StatusOK).is("next", "a")
 	page.list("keys")[0].is("key", "a", "leased", 1, "ready", 0, "tokens", nil, "heldBy", nil)
+	e.get(e.path+"/keys/a").obj(http.StatusOK).is("key", "a", "leased", 1)
 	e.get(e.path+"/keys?after=a").obj(http.StatusOK).is("next", nil).list("keys")[0].is("key", "whole")
 }
 

@@ -350,6 +350,7 @@ func (s *loadedBroker) adminCases() []boundsCase {
 		fixed("GET /api/v1/resources/queues/{queue}/flows", "", "wide", "", `"w3"`, 1),
 		fixed("PUT "+group+"/queues/{queue}/flow/keys/{key}", "", "w3 wide 1", `{"weight":2}`, `"weight":2`, 1),
 		fixed("GET "+group+"/queues/{queue}/flow/keys", "a key for each partition", "w3 wide", "", `"weight":2`, 1),
+		fixed("GET "+group+"/queues/{queue}/flow/keys/{key}", "", "w3 wide 1", "", `"weight":2`, 1),
 		fixed("DELETE "+group+"/queues/{queue}/flow/keys/{key}", "", "w3 wide 1", "", `"key":"1"`, 1),
 		fixed("POST "+group+"/queues/{queue}/flow/keys/{key}/pause", "", "w3 wide 1", `{}`, `"key_paused"`, 1),
 		fixed("POST "+group+"/queues/{queue}/flow/keys/{key}/resume", "", "w3 wide 1", "", `"heldBy":null`, 1),

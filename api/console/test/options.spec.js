@@ -42,10 +42,10 @@ test('the form has every option that has an effect, and saves each', async ({ ui
 
 test('the preview changes nothing, and only what was edited is saved', async ({ ui, page, broker }) => {
   await page.getByLabel('Retries', { exact: true }).fill('2');
+  await broker.configure('orders', { leaseTime: 11 });
   await ui.button('Review the changes').click();
   await expect(ui.rows('Changes').getByRole('cell')).toHaveText(['Retries', '7 times', '2 times']);
   expect((await broker.options('orders')).retryLimit).toBe(7);
-  await broker.configure('orders', { leaseTime: 11 });
   await ui.confirm('Save');
   expect(await broker.options('orders')).toMatchObject({ retryLimit: 2, leaseTime: 11 });
 });

@@ -21,6 +21,8 @@ declare global {
     method: string;
     url: string;
     body?: string;
+    /** A header that makes the broker refuse a change if its subject is no longer as it was read. */
+    condition?: [name: string, value: string];
     /** Never set. It carries the type of the response. */
     result?: Result;
   }

@@ -39,10 +39,13 @@ func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 			return nil, httpx.ErrResponded
 		}
 	}
-	c.Tenant = r.Tenant
+	c.Tenant, c.If = r.Tenant, conditionOf(r)
 	out, err := r.Broker.Admin.Configure(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	if c.DryRun {
+		showTag(r, c.If)
 	}
 	auditConfigure(r, &out)
 	out.Warnings = append(out.Warnings, warnings...)

@@ -14,7 +14,11 @@ import (
 const flowPath = "/api/v1/consumer-groups/:group/queues/:queue/flow"
 
 func flowTarget(r *httpx.Request) admin.FlowTarget {
-	return admin.FlowTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r)}
+	at := admin.FlowTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), If: conditionOf(r)}
+	if r.Route.Method == "GET" {
+		at.If.Holds = nil // the tag leaves out the counts, so a cache must not rely on it
+	}
+	return at
 }
 
 // flowStatus is empty if the group has no policy.
@@ -98,7 +102,9 @@ func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStat
 var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlow), httpx.Strict)
 
 func getFlow(ctx context.Context, r *httpx.Request) (*flowStatus, error) {
-	status, err := r.Broker.Admin.Flow(ctx, flowTarget(r))
+	at := flowTarget(r)
+	status, err := r.Broker.Admin.Flow(ctx, at)
+	showTag(r, at.If)
 	return showFlow(status), err
 }
 
@@ -179,6 +185,15 @@ func listFlowKeys(ctx context.Context, r *httpx.Request) (*flowKeys, error) {
 }
 
 const flowKeyPath = flowPath + "/keys/:key"
+
+var _ = Routes.Add("GET "+flowKeyPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlowKey), httpx.Strict)
+
+func getFlowKey(ctx context.Context, r *httpx.Request) (*flowKey, error) {
+	at := flowTarget(r)
+	key, err := r.Broker.Admin.FlowKey(ctx, at, r.Param("key"))
+	showTag(r, at.If)
+	return showKey(r.Clock(), &key), err
+}
 
 // showChangedKey returns the response to a change of a key, and prepares its audit entry. That takes the key from
 // the path, because a request whose outcome is uncertain has no key in its response.

@@ -57,10 +57,15 @@ func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *s
 	to := admin.SeekTarget{
 		ToEnd: b.ToEnd, ToBeginning: b.ToBeginning, At: int64(b.At.time), Offset: (*queend.Offset)(b.Offset),
 	}
-	return r.Broker.Admin.Seek(ctx, admin.SeekRequest{
+	condition := conditionOf(r)
+	res, err := r.Broker.Admin.Seek(ctx, admin.SeekRequest{
 		Tenant: r.Tenant, Group: groupParam(r), Queue: r.Param("queue"), Partition: on, To: to, DryRun: b.DryRun,
-		OnlyBack: b.OnlyBack,
+		OnlyBack: b.OnlyBack, If: condition,
 	})
+	if err == nil && b.DryRun {
+		showTag(r, condition)
+	}
+	return res, err
 }
 
 // namesTarget reports whether a body may have a member other than dryRun, even a null one.

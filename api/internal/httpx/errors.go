@@ -85,6 +85,8 @@ func statusOf(code engine.ErrorCode) int {
 		return fasthttp.StatusNotFound
 	case engine.CodeConflict, engine.CodeNoFlowPolicy:
 		return fasthttp.StatusConflict
+	case engine.CodePreconditionFailed:
+		return fasthttp.StatusPreconditionFailed
 	case engine.CodeNameTooLong, engine.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge
 	case engine.CodeOverloaded, engine.CodeQueueFull, engine.CodeRateLimited:

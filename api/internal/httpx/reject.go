@@ -18,13 +18,10 @@ const (
 	FamilyTimers Family = "timers"
 )
 
-// CodePreconditionFailed rejects a request whose If-Match or If-None-Match does not hold.
-const CodePreconditionFailed engine.ErrorCode = "precondition_failed"
-
 // RejectionStatus maps the code of a engine.Rejection to an HTTP status.
 func RejectionStatus(code engine.ErrorCode) int {
 	switch code {
-	case CodePreconditionFailed:
+	case engine.CodePreconditionFailed:
 		return fasthttp.StatusPreconditionFailed
 	case engine.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge

@@ -81,7 +81,7 @@ func tagOf(version int64) string {
 
 func conditionFailed(r *httpx.Request, version int64) *engine.Rejection {
 	rejected := &engine.Rejection{
-		Code: httpx.CodePreconditionFailed, Reason: "absent", Detail: "If-Match does not hold: the key does not exist",
+		Code: engine.CodePreconditionFailed, Reason: "absent", Detail: "If-Match does not hold: the key does not exist",
 	}
 	if version != 0 {
 		rejected.Reason = "version"

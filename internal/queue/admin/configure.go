@@ -21,6 +21,7 @@ type Configure struct {
 	Preset   string // "jobs" sets the options for background jobs, and Settings overrule them; "": none
 	// RequireKey refuses encryptionEnabled on a broker without a key, which would store plaintext (R102).
 	RequireKey bool
+	If         *Condition
 }
 
 func (c *Configure) sends(option string) bool {
@@ -97,9 +98,13 @@ func (svc *Service) addConfigured(ev *plannedConfigure, before *state.QueueSet) 
 
 // planConfigure returns the queue after and before the request.
 func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.QueueSet, error) {
+	q := svc.state.Queue(c.Tenant, c.Queue)
+	if err := c.If.checkQueue(q); err != nil {
+		return nil, nil, err
+	}
 	rec := svc.engine.Begin()
 	ev := &plannedConfigure{rec: rec}
-	if q := svc.state.Queue(c.Tenant, c.Queue); q != nil {
+	if q != nil {
 		ev.set = q.Event()
 	} else {
 		ev.isNew = true

@@ -17,6 +17,7 @@ import (
 type FlowTarget struct {
 	Tenant       queend.ID
 	Queue, Group string
+	If           *Condition // about the policy, or about the override in a request for one key
 }
 
 // FlowStatus is a flow policy with its use at one moment.
@@ -44,7 +45,7 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 	}
 	var status FlowStatus
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
-		if err := svc.engine.Memory.CheckNewFlow(q, group); err != nil {
+		if err := cmp.Or(at.If.checkFlow(q, group), svc.engine.Memory.CheckNewFlow(q, group)); err != nil {
 			return err
 		}
 		f := q.Flows[group]
@@ -106,7 +107,7 @@ func CompleteLimits(prefix string, l *state.KeyLimits) error {
 func (svc *Service) Flow(ctx context.Context, at FlowTarget) (status FlowStatus, err error) {
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
 		status = svc.flowStatus(q, group)
-		return nil
+		return at.If.checkFlow(q, group)
 	})
 	return status, err
 }
@@ -135,6 +136,9 @@ func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
 // DeleteFlow removes the flow policy of a group with its overrides and pauses, and reports whether it had one.
 func (svc *Service) DeleteFlow(ctx context.Context, at FlowTarget) (existed bool, err error) {
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		if err := at.If.checkFlow(q, group); err != nil {
+			return err
+		}
 		if existed = q.Flows[group] != nil; existed {
 			rec := svc.engine.Begin()
 			rec.Add(&state.FlowGone{FlowRef: q.Flows[group].Ref()})

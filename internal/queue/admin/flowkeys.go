@@ -30,6 +30,16 @@ type FlowKey struct {
 	Unchanged          bool // the request that returns the key has had no effect
 }
 
+// FlowKey returns one key, whether or not it is active.
+func (svc *Service) FlowKey(ctx context.Context, at FlowTarget, key string) (out FlowKey, err error) {
+	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
+		svc.engine.CatchUp()
+		out = svc.describeKey(f, key)
+		return cmp.Or(checkKey(f, key), at.If.checkOverride(f, key))
+	})
+	return out, err
+}
+
 // OverrideKey replaces the override of a key. Zero values come from the policy, so the zero override removes it.
 func (svc *Service) OverrideKey(ctx context.Context, at FlowTarget, key string, override state.KeyLimits) (FlowKey, error) {
 	if err := completeOverride(&override); err != nil {
@@ -69,7 +79,7 @@ func (svc *Service) ResumeKey(ctx context.Context, at FlowTarget, key string) (F
 
 func (svc *Service) changeKey(ctx context.Context, at FlowTarget, key string, change func(k *state.FlowKey, now int64)) (out FlowKey, err error) {
 	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
-		if err := checkKey(f, key); err != nil {
+		if err := cmp.Or(checkKey(f, key), at.If.checkOverride(f, key)); err != nil {
 			return err
 		}
 		before := svc.describeKey(f, key).FlowKey

@@ -31,6 +31,7 @@ type SeekRequest struct {
 	To        SeekTarget
 	OnlyBack  bool // a partition in which the group has not passed the target stays as it is
 	DryRun    bool // only count
+	If        *Condition
 }
 
 // SeekResult is the result of Seek.
@@ -99,7 +100,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		parts = append(parts, p)
 	}
 	if len(parts) > 0 {
-		s.refused = s.checkOffset(parts[0])
+		s.refused = cmp.Or(s.checkCondition(q), s.checkOffset(parts[0]))
 		if s.refused == nil && s.result.Partitions == 0 {
 			s.refused = s.checkMemory(q)
 		}
@@ -114,11 +115,24 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		}
 		s.result = sum
 		if !s.req.DryRun {
+			if g := q.Groups[s.req.Group]; g != nil {
+				delivery.Of(g).SoughtAt = rec.Timestamp
+			}
 			s.lsn = svc.engine.Commit(rec)
 		}
 	}
 	s.queue, s.next, s.done = q, walk.From, done
 	return true
+}
+
+// checkCondition tests the condition before the first move, which changes the tag. After that it only keeps a
+// group that is deleted between two steps from being registered again.
+func (s *seeker) checkCondition(q *state.Queue) error {
+	g := q.Groups[s.req.Group]
+	if g != nil && s.result.Partitions > 0 {
+		return nil
+	}
+	return s.req.If.checkGroup(g)
 }
 
 // checkMemory refuses a seek for whose group or backlog there is no memory (A20).

@@ -79,6 +79,8 @@ type Group struct {
 	HasAcked  bool // the holder of a lease has completed one of its messages outside a cycle (ST46)
 	HasCycled bool // a stream cycle has acked one
 
+	SoughtAt int64 // when a seek last moved it under this leader, or 0
+
 	isWide bool // it is in Dispatcher.wide
 
 	scheduled *scheduled // takes the place of Ready under a flow policy, or with priorities or jobs; else nil

@@ -2,10 +2,21 @@
 
 import { openAction } from '../components/dialog.js';
 import { checkbox, field, input, radios } from '../components/form.js';
-import { call, send } from '../lib/api.js';
+import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { groupName } from '../lib/format.js';
+import { count, groupName, plural } from '../lib/format.js';
 import { PAUSE_LENGTHS, simplePlan } from './group.js';
+
+/**
+ * Returns "" if there are no limits.
+ * @param {KeyLimits} limits
+ */
+export const describeLimits = ({ rate, concurrency, weight, lifted = [] }) => [
+  rate && `${plural(rate.messages, 'message')} ${rate.perSeconds === 1 ? 'a second' : `in ${count(rate.perSeconds)} s`}, burst ${count(rate.burst)}`,
+  concurrency && `concurrency ${count(concurrency)}`,
+  ...lifted.map((limit) => `unlimited ${limit}`),
+  weight && `weight ${count(weight)}`,
+].filter(Boolean).join(' · ');
 
 /**
  * Returns the fields for a set of limits.
@@ -59,8 +70,8 @@ export const editPolicy = (at, flow) => openAction({
   ],
   confirm: 'Save',
   plan(values) {
-    const request = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at,
-      { keySeparator: values.keySeparator || undefined, ...limitsOf(values, ''), perKey: limitsOf(values, 'key-') });
+    const request = basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at,
+      { keySeparator: values.keySeparator || undefined, ...limitsOf(values, ''), perKey: limitsOf(values, 'key-') }));
     return {
       effect: 'The keys take turns within these limits, from the next pop on. ' +
         'Concurrency counts leased jobs and ordered partitions. No lease ends, and nothing is dropped.',
@@ -73,14 +84,17 @@ export const editPolicy = (at, flow) => openAction({
   },
 });
 
-/** @param {GroupOnQueue} at */
-export const removePolicy = (at) => openAction({
+/**
+ * @param {GroupOnQueue} at
+ * @param {Flow} flow
+ */
+export const removePolicy = (at, flow) => openAction({
   title: `Remove the flow policy of “${groupName(at.group)}”`,
   confirm: 'Remove',
   danger: true,
   plan: () => simplePlan(
     'This also removes the overrides and pauses of all keys. The workers get the held messages at once.',
-    call('delete', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at),
+    basedOn(flow, call('delete', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at)),
     'The flow policy is removed.'),
 });
 
@@ -100,15 +114,19 @@ export function overrideKey(at, listed) {
         checkbox('liftConcurrency', 'No limit of concurrency for this key', override.lifted?.includes('concurrency'))),
     ],
     confirm: 'Save',
-    plan(values) {
+    async plan(values) {
       const key = listed?.key ?? values.key;
       if (!listed && !key) return { calls: [], run: async () => '' };
       const { concurrency, rate, weight } = limitsOf(values, '');
       if ((values.liftRate && rate) || (values.liftConcurrency && concurrency)) throw new Error('Set a limit or lift it, but not both');
+      const seen = await get('/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key });
+      const present = describeLimits(seen.override ?? {});
+      if (listed && present !== describeLimits(override)) throw new Error('The override has changed. Close this dialog to see the present one');
       return simplePlan(
-        `This replaces any override that “${key}” has. With all fields empty, it has none. The limits of the whole group still apply.`,
-        call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
-          { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight }),
+        (present ? `This replaces the override that “${key}” has: ${present}. With all fields empty, it has none. ` : `“${key}” has no override yet. `) +
+          'The limits of the whole group still apply.',
+        basedOn(seen, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
+          { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight })),
         `The limits of “${key}” are saved.`);
     },
   });

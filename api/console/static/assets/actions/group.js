@@ -2,7 +2,7 @@
 
 import { openAction } from '../components/dialog.js';
 import { field, input, radios, select } from '../components/form.js';
-import { call, send } from '../lib/api.js';
+import { basedOn, call, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, groupName, plural } from '../lib/format.js';
 import { queueHref } from '../lib/route.js';
@@ -71,19 +71,22 @@ export function seekGroup(at, { partition, to = '3600' } = {}) {
       const seek = (dryRun) => (partition === undefined
         ? call('post', '/api/v1/consumer-groups/{group}/queues/{queue}/seek', at, { ...target, dryRun })
         : call('post', '/api/v1/consumer-groups/{group}/queues/{queue}/partitions/{partition}/seek', { ...at, partition }, { ...target, dryRun }));
-      const { repeated, skipped, groupCreated } = await send(seek(true));
+      const preview = await send(seek(true));
+      const { repeated, skipped, groupCreated } = preview;
       if (groupCreated) throw new Error('The group no longer exists on this queue');
+      const request = basedOn(preview, seek());
+      const isAhead = values.to === 'toEnd' || (values.to === 'time' && Date.parse(values.time) > Date.now());
       return {
         effect: [
           'The group gets ', h('b', {}, plural(repeated, 'message')), ' again',
           skipped > 0 && [', and never gets ', h('b', {}, plural(skipped, 'waiting message'))],
-          values.to === 'toEnd' && '. It also passes over what is pushed until you confirm',
+          isAhead && '. It also passes over what is pushed until you confirm',
           '. Its leases end and its retry counts start again.',
           await poolEffect(at.queue, partition),
         ],
-        calls: [seek()],
+        calls: [request],
         async run() {
-          const moved = await send(seek());
+          const moved = await send(request);
           return `The group repeats ${plural(moved.repeated, 'message')} and passes over ${moved.skipped}.`;
         },
       };

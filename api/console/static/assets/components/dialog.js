@@ -28,6 +28,7 @@ export function openDialog(label, content) {
  * What an action would do with the values of its form. It is made again whenever they change.
  * @typedef {object} Plan
  * @property {Child} [effect] says what will happen
+ * @property {boolean} [danger] it destroys something, which the action could not know beforehand
  * @property {Call[]} calls none if there is nothing to do
  * @property {(progress: Progress) => Promise<string>} run returns what has happened
  */
@@ -90,6 +91,7 @@ export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger,
       if (asOf !== edits) return;
       current = planned;
       show(effect, planned.effect);
+      submit.classList.toggle('danger', Boolean(danger || planned.danger));
     } catch (error) {
       if (asOf !== edits) return;
       show(effect, banner('notice', sentence(/** @type {Error} */ (error).message)));
@@ -112,9 +114,10 @@ export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger,
     } catch (error) {
       const unsure = error instanceof APIError && (error.unreachable || error.timedOut) && ' The change may or may not have been made.';
       const text = `${sentence(/** @type {Error} */ (error).message)}${unsure || ''}`;
+      const outdated = error instanceof APIError && error.outdated && h('p', {}, 'Your change was not made. Close this dialog to see the present state.');
       if (closed.signal.aborted) toast(text);
-      show(effect, [banner('problem', text), error instanceof PartialFailure && error.results]);
-      if (error instanceof PartialFailure) {
+      show(effect, [banner('problem', text), outdated, error instanceof PartialFailure && error.results]);
+      if (error instanceof PartialFailure || outdated) {
         submit.hidden = true;
         cancel.textContent = 'Close';
         cancel.focus();

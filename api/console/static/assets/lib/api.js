@@ -26,6 +26,11 @@ export class APIError extends Error {
   get timedOut() {
     return this.body.code === 'timeout';
   }
+
+  /** Whether the subject of a change is no longer as the user saw it. */
+  get outdated() {
+    return this.status === 412;
+  }
 }
 
 /** The address of the broker, with a slash at its end. */
@@ -61,6 +66,21 @@ export function call(method, path, params = {}, body = undefined) {
   };
 }
 
+/** The entity tags of the results that came with one. @type {WeakMap<object, string>} */
+const tags = new WeakMap();
+
+/**
+ * Makes a change depend on what a read or a dry run has returned. What does not exist has no tag.
+ * @template Result
+ * @param {object} seen a result of send
+ * @param {Call<Result>} request
+ * @returns {Call<Result>}
+ */
+export function basedOn(seen, request) {
+  const tag = tags.get(seen);
+  return { ...request, condition: tag ? ['If-Match', tag] : ['If-None-Match', '*'] };
+}
+
 /**
  * Applications change keys, locks and timers and pause flow keys too, so the audit trail has only the changes that ask for an entry.
  * @param {{method: string, url: string}} request
@@ -75,8 +95,8 @@ export const needsAuditHeader = ({ method, url }) => method !== 'GET'
  * @param {AbortSignal} [signal]
  * @returns {Promise<Result>}
  */
-export async function send({ method, url, body }, signal) {
-  const headers = new Headers();
+export async function send({ method, url, body, condition }, signal) {
+  const headers = new Headers(condition && [condition]);
   if (token()) headers.set('Authorization', `Bearer ${token()}`);
   if (body) headers.set('Content-Type', 'application/json');
   if (needsAuditHeader({ method, url })) headers.set('X-Queen-Audit', 'true');
@@ -96,7 +116,10 @@ export async function send({ method, url, body }, signal) {
   if (response.status === 401) dispatchEvent(new Event('unauthorized'));
   if (!response.ok) throw errorOf(response.status, text);
   if (url.startsWith(`${baseURL}api/v1/jobs/`)) return /** @type {Result} */ (parseResponse(text, JOB_PAYLOADS));
-  return /** @type {Result} */ (url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text));
+  const result = url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text);
+  const tag = response.headers.get('ETag')?.replace(/^W\//, ''); // a proxy that compresses marks it as weak
+  if (tag && result) tags.set(result, tag);
+  return /** @type {Result} */ (result);
 }
 
 /**

@@ -10,8 +10,9 @@ export const quote = (text) => `'${text.replaceAll("'", `'\\''`)}'`;
 export const curlCommand = () => (token() ? 'curl -s -H "Authorization: Bearer $QUEEND_TOKEN"' : 'curl -s');
 
 /** @param {Call} request */
-export function curlOf({ method, url, body }) {
+export function curlOf({ method, url, body, condition }) {
   const verb = method === (body ? 'POST' : 'GET') ? '' : ` -X ${method}`;
   const audit = needsAuditHeader({ method, url }) ? " -H 'X-Queen-Audit: true'" : '';
-  return `${curlCommand()}${audit}${verb} ${quote(url)}${body ? ` \\\n  -d ${quote(body)}` : ''}`;
+  const only = condition ? ` -H ${quote(condition.join(': '))}` : '';
+  return `${curlCommand()}${audit}${only}${verb} ${quote(url)}${body ? ` \\\n  -d ${quote(body)}` : ''}`;
 }

@@ -1,13 +1,13 @@
 // The flow policy of a group, and its keys.
 
-import { editPolicy, overrideKey, pauseKey, removePolicy, resumeKey } from '../actions/flow.js';
+import { describeLimits, editPolicy, overrideKey, pauseKey, removePolicy, resumeKey } from '../actions/flow.js';
 import { badge } from '../components/badge.js';
 import { button, card, code, facts, note, whenDue } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { count, NONE, plural } from '../lib/format.js';
+import { count, NONE } from '../lib/format.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 
@@ -29,7 +29,7 @@ export function flowCard(page, at) {
     source.extra(({ flow, listing }) => may('work') && h('div', { class: 'row' },
       button(listing ? 'Edit the policy' : 'Set a policy', () => editPolicy(at, flow), 'small'),
       listing && button('Override a key', () => overrideKey(at), 'small'),
-      listing && button('Remove the policy', () => removePolicy(at), 'small danger'))),
+      listing && button('Remove the policy', () => removePolicy(at, flow), 'small danger'))),
     source.view(({ flow, listing }) => (listing
       ? [
         policyFacts(flow),
@@ -39,22 +39,11 @@ export function flowCard(page, at) {
       : h('p', { class: 'card-body note' }, 'This group has none. A policy limits the rate and the concurrency, and lets customers take turns.'))));
 }
 
-/**
- * Returns "" if there are no limits.
- * @param {KeyLimits} limits
- */
-const describe = ({ rate, concurrency, weight, lifted = [] }) => [
-  rate && `${plural(rate.messages, 'message')} ${rate.perSeconds === 1 ? 'a second' : `in ${count(rate.perSeconds)} s`}, burst ${count(rate.burst)}`,
-  concurrency && `concurrency ${count(concurrency)}`,
-  ...lifted.map((limit) => `unlimited ${limit}`),
-  weight && `weight ${count(weight)}`,
-].filter(Boolean).join(' · ');
-
 /** @param {Flow} flow */
 const policyFacts = (flow) => facts([
   ['Key separator', flow.keySeparator ? code(flow.keySeparator) : 'None, so each partition is a key'],
-  ['The whole group', describe(flow) || 'No limit'],
-  ['Each key', describe(flow.perKey ?? {}) || 'No limit'],
+  ['The whole group', describeLimits(flow) || 'No limit'],
+  ['Each key', describeLimits(flow.perKey ?? {}) || 'No limit'],
 ]);
 
 /**
@@ -67,7 +56,7 @@ const keyTable = (at, keys) => table('Keys', keys, [
   { title: 'Ready', style: 'number', help: 'Jobs and ordered partitions that wait', cell: (k) => count(k.ready) },
   { title: 'Leased', style: 'number wide', cell: (k) => count(k.leased) },
   { title: 'Tokens', style: 'number wide', help: 'Messages that its rate allows now', cell: (k) => (k.tokens === null ? NONE : count(k.tokens)) },
-  { title: 'Override', style: 'fill wide', cell: (k) => h('span', { class: 'line' }, describe(k.override ?? {}) || NONE) },
+  { title: 'Override', style: 'fill wide', cell: (k) => h('span', { class: 'line' }, describeLimits(k.override ?? {}) || NONE) },
   may('work') && {
     title: actionsTitle(),
     style: 'actions',

@@ -5,7 +5,7 @@ import { input, select } from '../components/form.js';
 import { banner, button, card, code, note } from '../components/page.js';
 import { sentence } from '../components/states.js';
 import { table } from '../components/table.js';
-import { call, get, send } from '../lib/api.js';
+import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
 import { may } from '../lib/session.js';
@@ -22,6 +22,7 @@ import { Source } from '../lib/source.js';
  */
 /** @typedef {{title: string, options: Option[]}} Section */
 /** @typedef {string | number | boolean} Value */
+/** @typedef {Record<string, Value | undefined>} Stored the broker leaves out its own options while they are at their defaults */
 /** @typedef {{option: Option, from: Value, to: Value}} Change */
 /** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form when the stored options change */
 
@@ -64,18 +65,21 @@ async function loadSections(signal) {
 }
 
 /**
+ * @param {Stored} stored
+ * @param {Option} option
+ */
+const valueIn = (stored, { name, words, toggle, unit }) => stored[name] ?? words?.[0] ?? (toggle ? false : unit ? 0 : '');
+
+/**
  * @param {string} queue
  * @param {Section[]} sections
- * @param {Record<string, Value | undefined>} stored the broker leaves out its own options while they are at their defaults
+ * @param {Stored} stored
  * @param {Draft} draft
  */
 function optionsForm(queue, sections, stored, draft) {
-  /** @param {Option} option */
-  const current = ({ name, words, toggle, unit }) => stored[name] ?? words?.[0] ?? (toggle ? false : unit ? 0 : '');
-
   /** @returns {Change[]} */
   const changes = () => sections.flatMap(({ options }) => options)
-    .map((option) => ({ option, from: current(option), to: typed(form, option) }))
+    .map((option) => ({ option, from: valueIn(stored, option), to: typed(form, option) }))
     .filter(({ from, to }) => from !== to);
 
   const status = note('');
@@ -89,7 +93,7 @@ function optionsForm(queue, sections, stored, draft) {
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    if (!saveBar.hidden) saveOptions(queue, changes(), stored.overflow, discard);
+    if (!saveBar.hidden) saveOptions(queue, changes(), discard);
   }
   function discard() {
     form.reset();
@@ -98,7 +102,7 @@ function optionsForm(queue, sections, stored, draft) {
 
   const form = h('form', { class: 'stack', 'data-key': JSON.stringify(stored), oninput, onsubmit },
     h('fieldset', { class: 'option-sections', disabled: !may('work') },
-      sections.map(({ title, options }) => card(title, null, options.map((option) => optionRow(option, current(option)))))),
+      sections.map(({ title, options }) => card(title, null, options.map((option) => optionRow(option, valueIn(stored, option)))))),
     saveBar);
   for (const { option, to } of draft.changes) Object.assign(controlOf(form, option), option.toggle ? { checked: to } : { value: to });
   oninput();
@@ -160,28 +164,38 @@ const removesResults = ({ option, from, to }) =>
   option.name === 'resultRetentionSeconds' && (to || RESULT_RETENTION) < (from || RESULT_RETENTION);
 
 /**
- * @param {string} queue
  * @param {Change[]} changes
- * @param {Value | undefined} overflow the stored option
+ * @param {Stored} stored
+ */
+function removesData(changes, stored) {
+  const drops = (changes.find(({ option }) => option.name === 'overflow')?.to ?? stored.overflow) === 'dropOldest';
+  return changes.some(removesResults) || changes.some(({ option: { name }, to }) =>
+    Boolean(to) && (REMOVES.test(name) || (drops && LIMITS.includes(name))));
+}
+
+/**
+ * The form may be old, so the dialog reads the options again, and the save depends on those.
+ * @param {string} queue
+ * @param {Change[]} edits
  * @param {() => void} onSaved
  */
-function saveOptions(queue, changes, overflow, onSaved) {
-  const drops = (changes.find(({ option }) => option.name === 'overflow')?.to ?? overflow) === 'dropOldest';
-  const removes = changes.some(removesResults) || changes.some(({ option: { name }, to }) =>
-    Boolean(to) && (REMOVES.test(name) || (drops && LIMITS.includes(name))));
+function saveOptions(queue, edits, onSaved) {
+  /** @param {object} body */
+  const configure = (body) => call('post', '/api/v1/configure', {}, { queue, mode: 'merge', ...body });
   openAction({
     title: `Change the options of “${queue}”`,
     confirm: 'Save',
-    danger: removes,
     async plan() {
+      const seen = await send(configure({ dryRun: true }));
+      if (seen.queueId === null) throw new Error('The queue no longer exists');
+      const changes = edits.map(({ option, to }) => ({ option, from: valueIn(seen.options, option), to }));
+      const overtaken = changes.filter(({ from }, i) => from !== edits[i].from);
+      const removes = removesData(changes, seen.options);
       const options = Object.fromEntries(changes.map(({ option, to }) => [option.name, to]));
-      const requireKey = options.encryptionEnabled === true || undefined;
-      /** @param {true} [dryRun] */
-      const configure = (dryRun) => call('post', '/api/v1/configure', {}, {
-        queue, mode: 'merge', options, requireKey, dryRun,
-      });
-      const preview = await send(configure(true));
-      /** @type {Record<string, Value | undefined>} */
+      const body = { options, requireKey: options.encryptionEnabled === true || undefined };
+      const preview = await send(basedOn(seen, configure({ ...body, dryRun: true })));
+      const request = basedOn(seen, configure(body));
+      /** @type {Stored} */
       const result = preview.options; // the broker clamps some values
       return {
         effect: h('div', { class: 'stack' },
@@ -190,10 +204,12 @@ function saveOptions(queue, changes, overflow, onSaved) {
             { title: 'Now', cell: ({ option, from }) => shownValue(option, from) },
             { title: 'Afterwards', cell: ({ option, to }) => h('b', {}, shownValue(option, result[option.name] ?? to)) },
           ]),
+          overtaken.map(({ option }) => banner('notice', `“${option.label}” has changed since this page was loaded.`)),
           removes && banner('notice', 'These rules apply to what is stored already, and what they remove cannot be restored.'),
           preview.warnings.map((warning) => banner('notice', sentence(warning)))),
-        calls: [configure()],
-        run: () => send(configure()).then(onSaved).then(() => 'The options are saved.'),
+        danger: removes,
+        calls: [request],
+        run: () => send(request).then(onSaved).then(() => 'The options are saved.'),
       };
     },
   });
