@@ -34,6 +34,10 @@ func (o flowOp) run(h *harness) (err error) {
 	case q == nil:
 		return wantRefusal("flow", err, engine.CodeNotFound)
 	case o.Policy != nil:
+		must, may := h.m.refusesSeparator(q.flows[o.At.Group], *o.Policy)
+		if must || (may && err != nil) {
+			return wantRefusal("flow", err, engine.CodeConflict)
+		}
 		h.m.setFlow(q, o.At.Group, *o.Policy)
 	case existed != (q.flows[o.At.Group] != nil):
 		return fmt.Errorf("delete flow: existed %v (error: %w)", existed, err)
@@ -41,6 +45,21 @@ func (o flowOp) run(h *harness) (err error) {
 		delete(q.flows, o.At.Group)
 	}
 	return err
+}
+
+// refusesSeparator follows FL12. It does not predict which partitions are ready. f may be nil.
+func (m *model) refusesSeparator(f *mFlow, policy state.FlowPolicy) (must, may bool) {
+	if f == nil || f.policy.KeySeparator == policy.KeySeparator {
+		return false, false
+	}
+	next := mFlow{policy: policy}
+	for key := range f.keys {
+		if m.storedKey(f, key) != (mFlowKey{}) && f.keyOf(key) == key {
+			must = must || next.keyOf(key) != key
+			may = f.policy.KeySeparator != ""
+		}
+	}
+	return must, may
 }
 
 // keyOp replaces the override of a key. Without one it pauses the key, or resumes it if Seconds is negative.

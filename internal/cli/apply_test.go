@@ -204,6 +204,8 @@ func TestOverridesAloneKeepTheFlowPolicy(t *testing.T) {
 	s.contains(s.do("apply -print"), "concurrency: 4", "weight: 2", "weight: 3")
 	s.contains(s.apply(exit.Failure, flow("{overrides: {a/b: {weight: 3}}}")), "nothing was changed", "keySeparator")
 	s.contains(s.apply(exit.OK, flow("{}")), "concurrency from 4 to none")
+	s.apply(exit.OK, flow("{overrides: {a/b: {weight: 3}}}"))
+	s.contains(s.apply(exit.Failure, flow("{keySeparator: /}")), "nothing was changed", `"a/b" would stop applying`)
 }
 
 func TestApplyAcceptsATimerAtTheLimits(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"queend/api"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 // wantJSON runs a command with -json, and compares its one line.
@@ -171,9 +172,14 @@ func TestAnImportOfManyKeysMakesFewAuditEntries(t *testing.T) {
 func TestAnImportLeavesOutKeysThatHaveNoEffect(t *testing.T) {
 	t.Parallel()
 	source, target := withBacklog(t), newTestBroker(t)
-	source.do("group flow g q -concurrency 1")
-	source.do("group override g q a/b -weight 2")
 	source.do("group flow g q -key-separator /")
+	e := source.broker.Engine
+	e.Locked(func() { // only earlier versions let a change of the separator leave such a key
+		rec, flow := e.Begin(), e.State.Queue(state.DefaultTenant, "q").Flows["g"]
+		key := state.FlowKey{Override: state.KeyLimits{Weight: 2}}
+		rec.Add(&state.FlowKeySet{FlowRef: flow.Ref(), Key: "a/b", FlowKey: key})
+		e.Commit(rec)
+	})
 	export, notes := source.run(exit.OK, "", "export")
 	source.contains(notes, `key "a/b" of group "g" on queue "q" was not exported`)
 	target.importLines(unmarked(export), `{"kind":"flowKey","queue":"q","group":"g","key":"p","paused":true,"until":"2001-01-01T00:00:00Z"}`)

@@ -83,6 +83,28 @@ func TestFL12_ABadPolicyIsRefusedByName(t *testing.T) {
 	e.post(e.path+"/keys/a/pause", "").obj(http.StatusConflict).is("code", "no_flow_policy")
 }
 
+func TestFL12_ASeparatorThatWouldFreeKeysIsRefused(t *testing.T) {
+	e := withFlow(t, "")
+	refused := func(policy, keys string) {
+		t.Helper()
+		text := e.do("PUT", e.path, policy).obj(http.StatusConflict).is("code", "conflict").str("error")
+		if !strings.Contains(text, ": "+keys+";") {
+			t.Errorf("%s: %q does not name %s", policy, text, keys)
+		}
+	}
+	e.put("/keys/a-1", `{"weight":2}`)
+	e.post(e.path+"/keys/b-1/pause", "").want(http.StatusOK)
+	refused(`{"keySeparator":"-"}`, `"a-1", "b-1"`)
+	e.fill("b-1", 2)
+	e.take(1).want()
+	refused(`{}`, `"b-1"`)
+	e.put("", `{"keySeparator":"/","concurrency":5}`)
+	e.post(e.path+"/keys/b-1/resume", "").want(http.StatusOK)
+	e.put("", `{}`)
+	e.del(e.path + "/keys/a-1").want(http.StatusOK)
+	e.put("", `{"keySeparator":"-"}`)
+}
+
 func TestFL12_APolicyCanBeSentBackAsItWasRead(t *testing.T) {
 	e := withFlow(t, `,"rate":`+hourly)
 	read := string(e.get(e.path).want(http.StatusOK).body)

@@ -135,3 +135,16 @@ test('a parallel queue gets the options of the command, and an existing queue st
   expect(await broker.options('jobs')).toEqual({ ...(await broker.options('by-command')), delivery: 'parallel' });
   expect((await broker.options('mail')).delivery).toBeUndefined();
 });
+
+test('a separator that would free a paused key is refused, with its name', async ({ ui, broker }) => {
+  ui.expectFailures(409);
+  await broker.setFlow('mail', 'mailer', {});
+  await broker.post(`${FLOW}/keys/acme%2Feu/pause`);
+  await broker.push('mail', 'acme/eu', ['held']);
+  await ui.open(MAILER);
+  await ui.button('Edit the policy').click();
+  await ui.dialog.getByLabel('Key separator').fill('/');
+  await ui.button('Save', ui.dialog).click();
+  await expect(ui.dialog).toContainText('would stop applying: "acme/eu"');
+  expect(await broker.consume('mail', 'mailer')).toEqual([]);
+});

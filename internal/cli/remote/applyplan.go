@@ -285,6 +285,12 @@ func (p *planner) flow(q *plannedQueue, at client.Subscription, want *flowSetup)
 	}
 	s.Kind = "override"
 	policy := state.FlowPolicy{KeySeparator: want.KeySeparator}
+	for _, key := range sortedKeys(have.Overrides) {
+		if policy.KeyOf(key) != key { // the broker would refuse the policy after other steps
+			return fmt.Errorf("the override of %q would stop applying with the keySeparator %q; remove it first",
+				key, want.KeySeparator)
+		}
+	}
 	for _, key := range sortedKeys(want.Overrides) {
 		if policy.KeyOf(key) != key { // the separator of a policy that is kept was unknown while parsing
 			return fmt.Errorf("the key %q cannot contain the keySeparator %q", key, want.KeySeparator)

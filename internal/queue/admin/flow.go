@@ -52,6 +52,9 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 		if err := svc.engine.Memory.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
 			return err
 		}
+		if err := svc.checkSeparator(f, &policy); err != nil {
+			return err
+		}
 		unchanged := f != nil && *f.Policy == policy
 		if !unchanged {
 			rec := svc.engine.Begin()
