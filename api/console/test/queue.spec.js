@@ -161,3 +161,29 @@ test('the focus does not pass to another row when the order changes', async ({ u
   await expect(ui.column('Partitions').first()).toHaveText('customer-8');
   await expect(ui.button('Purge', ui.row('Partitions', 'customer-8'))).not.toBeFocused();
 });
+
+test('spaces around a typed name or id are dropped, but not those of an existing queue', async ({ ui, page, broker }) => {
+  await ui.open();
+  await ui.button('Create a queue').click();
+  await ui.dialog.getByLabel('Name').fill(' ');
+  await ui.dialog.getByLabel('In parallel').check();
+  await expect(ui.dialog).toContainText('shared among all workers');
+  await expect(ui.button('Create', ui.dialog)).toBeDisabled();
+  await ui.dialog.getByLabel('Name').fill(' fresh ');
+  await ui.confirm('Create');
+  expect(await broker.queues()).toContain('fresh');
+
+  await broker.configure('odd ');
+  await ui.open('queues/odd%20');
+  await ui.button('Push a message').click();
+  await ui.dialog.getByLabel('Partition').first().fill(' eu ');
+  await ui.dialog.getByLabel('Transaction id').fill(' t-1 ');
+  await ui.confirm('Push');
+  expect((await broker.get('messages', { queue: 'odd ' })).messages).toMatchObject([{ partition: 'eu', transactionId: 't-1' }]);
+
+  await ui.open('messages?by=transactionId');
+  await page.getByLabel('Search text').fill('t-1 ');
+  await page.getByLabel('Partition').fill('eu ');
+  await page.getByLabel('Search text').press('Enter');
+  await expect(page).toHaveURL(/text=t-1&partition=eu$/);
+});

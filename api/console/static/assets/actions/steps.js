@@ -1,7 +1,7 @@
 // The dialogs that send an event to a job, or retry it from one of its steps.
 
 import { openAction } from '../components/dialog.js';
-import { editor, field, input } from '../components/form.js';
+import { editor, field, nameInput } from '../components/form.js';
 import { call, send } from '../lib/api.js';
 import { clip, plural } from '../lib/format.js';
 import { paramsOf, UNFINISHED } from '../lib/jobs.js';
@@ -26,8 +26,8 @@ export function sendEvent(job, timeline) {
   openAction({
     title: `Send an event to the job “${clip(job.id, 100)}”`,
     fields: [
-      field('Name', input('name', { value: awaited.at(-1), required: true })),
-      field('Event id', input('id', { placeholder: 'None' }), 'The job ignores a second event with the same id.'),
+      field('Name', nameInput('name', { value: awaited.at(-1), required: true })),
+      field('Event id', nameInput('id', { placeholder: 'None' }), 'The job ignores a second event with the same id.'),
       field('Value', editor('value', 'null')),
     ],
     confirm: 'Send',

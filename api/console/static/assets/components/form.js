@@ -5,8 +5,20 @@ import { setParams } from '../lib/route.js';
 
 /** @typedef {[value: string, label: string][]} Choices */
 
+/**
+ * Returns the text of a control. A name that the user has not touched keeps its spaces, because it may exist with them.
+ * @param {HTMLInputElement} control
+ */
+export const valueOf = ({ dataset, value, defaultValue }) => ('trim' in dataset && value !== defaultValue ? value.trim() : value);
+
 /** @param {HTMLFormElement} form */
-export const valuesOf = (form) => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+export function valuesOf(form) {
+  const values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+  for (const control of form.querySelectorAll('input')) {
+    if ('trim' in control.dataset) values[control.name] = valueOf(control);
+  }
+  return values;
+}
 
 /**
  * @param {string} label
@@ -21,6 +33,12 @@ export const field = (label, control, help) =>
  * @param {import('../lib/dom.js').Props} [props]
  */
 export const input = (name, props = {}) => h('input', { name, type: 'text', autocomplete: 'off', spellcheck: 'false', ...props });
+
+/**
+ * Is input for a whole name or id. The spaces around it, which nobody can see, are dropped.
+ * @type {typeof input}
+ */
+export const nameInput = (name, props = {}) => input(name, { ...props, 'data-trim': true });
 
 /**
  * @param {string} name
@@ -71,7 +89,7 @@ export function debounced(action) {
  * Returns filters whose values are parameters of the page. A change returns to the first page.
  * @param {Page} page
  * @param {{refresh(): unknown}} source
- * @param {{name: string, label: string, choices?: Choices}[]} all
+ * @param {{name: string, label: string, choices?: Choices, kind?: 'name' | 'time'}[]} all a time is local
  */
 export function filters(page, source, all) {
   const apply = () => {
@@ -79,9 +97,11 @@ export function filters(page, source, all) {
     source.refresh();
   };
   const form = h('form', { class: 'row filters', oninput: debounced(apply), onsubmit: (event) => event.preventDefault() },
-    all.map(({ name, label, choices }) => {
+    all.map(({ name, label, choices, kind }) => {
       const props = { 'aria-label': label, value: page.params.get(name) };
-      return choices ? select(name, choices, props) : input(name, { ...props, type: 'search', placeholder: label });
+      if (choices) return select(name, choices, props);
+      if (kind === 'time') return h('label', { class: 'row time' }, h('span', { class: 'note' }, label), input(name, { ...props, type: 'datetime-local' }));
+      return (kind === 'name' ? nameInput : input)(name, { ...props, type: 'search', placeholder: label });
     }));
   return form;
 }

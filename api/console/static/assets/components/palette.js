@@ -80,13 +80,13 @@ export function openPalette() {
   async function update() {
     typed.abort();
     const { signal } = (typed = new AbortController());
-    const text = box.value;
+    const text = box.value.trim();
     const entries = await entriesFor(text);
     if (signal.aborted) return;
     show(list, entries.map(entryLink));
     // A look-up searches all queues, so it is made only for a text that names nothing else.
-    const mayBeID = may('read') && text.trim() !== '' && !entries.some(([, kind]) => ['queue', 'page'].includes(kind));
-    const jobs = mayBeID ? await jobEntries(text.trim(), signal) : [];
+    const mayBeID = may('read') && text !== '' && !entries.some(([, kind]) => ['queue', 'page'].includes(kind));
+    const jobs = mayBeID ? await jobEntries(text, signal) : [];
     if (!signal.aborted) list.prepend(...jobs.map(entryLink));
   }
 

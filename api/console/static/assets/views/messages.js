@@ -1,7 +1,7 @@
 // Searches the stored messages. That consumes nothing.
 
 import { labelOf } from '../components/badge.js';
-import { field, input, select, valuesOf } from '../components/form.js';
+import { field, input, nameInput, select, valuesOf } from '../components/form.js';
 import { jobBadge, jobLink } from '../components/job.js';
 import { messageTable } from '../components/messagetable.js';
 import { button, card, link, note, pageHead } from '../components/page.js';
@@ -102,13 +102,15 @@ const jobsCard = ({ jobs, partial }) => (jobs.length > 0 || partial) && card('Jo
  */
 function searchForm(params, onSearch) {
   /** @param {string} name */
-  const box = (name) => input(name, { value: params.get(name), placeholder: 'Any' });
+  const box = (name) => nameInput(name, { value: params.get(name), placeholder: 'Any' });
   /** @type {import('../components/form.js').Choices} */
   const statuses = ['pending', 'processing', 'completed', 'dead_letter'].map((status) => [status, labelOf(status)]);
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    onSearch(valuesOf(form));
+    const values = valuesOf(form);
+    const isTypedID = values.by === 'transactionId' && values.text !== params.get('text');
+    onSearch(isTypedID ? { ...values, text: values.text.trim() } : values);
   }
   const form = h('form', { class: 'card card-body stack', role: 'search', onsubmit },
     h('div', { class: 'search-line' },

@@ -1,7 +1,7 @@
 // The options of a queue. Only those that the user has changed are sent.
 
 import { openAction } from '../components/dialog.js';
-import { input, select } from '../components/form.js';
+import { input, nameInput, select, valueOf } from '../components/form.js';
 import { banner, button, card, code, note } from '../components/page.js';
 import { sentence } from '../components/states.js';
 import { table } from '../components/table.js';
@@ -115,7 +115,7 @@ function optionsForm(queue, sections, stored, draft) {
  */
 function optionRow({ name, label, meaning, unit, words, toggle }, value) {
   const props = { id: `option-${name}`, 'aria-describedby': `meaning-${name}` };
-  let control = h('span', { class: 'row' }, input(name, { ...props, value: String(value) }));
+  let control = h('span', { class: 'row' }, nameInput(name, { ...props, value: String(value) }));
   if (unit) control = h('span', { class: 'row' }, input(name, { ...props, type: 'number', min: 0, required: true, value: String(value) }), note(unit));
   if (words) control = h('span', { class: 'row' }, select(name, words.map((word) => [word, word]), { ...props, value: String(value) }));
   if (toggle) control = h('span', { class: 'row' }, input(name, { ...props, type: 'checkbox', checked: value === true }));
@@ -138,7 +138,7 @@ const controlOf = (form, { name }) => /** @type {HTMLInputElement} */ (form.elem
 function typed(form, option) {
   const control = controlOf(form, option);
   if (option.toggle) return control.checked;
-  return option.unit ? control.valueAsNumber : control.value;
+  return option.unit ? control.valueAsNumber : valueOf(control);
 }
 
 /**
