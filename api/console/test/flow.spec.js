@@ -148,3 +148,15 @@ test('a separator that would free a paused key is refused, with its name', async
   await expect(ui.dialog).toContainText('would stop applying: "acme/eu"');
   expect(await broker.consume('mail', 'mailer')).toEqual([]);
 });
+
+test('a key is overridden without a policy, and without the spaces around its name', async ({ ui, broker }) => {
+  await broker.push('mail', 'acme', ['a1', 'a2', 'a3']);
+  await ui.open(MAILER);
+  await ui.button('Override a key').click();
+  await ui.dialog.getByLabel('Key', { exact: true }).fill('acme ');
+  await ui.dialog.getByLabel('Messages').fill('1');
+  await ui.dialog.getByLabel('Per seconds').fill('3600');
+  await expect(ui.dialog).toContainText('also sets one without limits');
+  await ui.confirm('Save');
+  expect((await broker.get(`${FLOW}/keys/acme`)).override).toEqual({ rate: HOURLY });
+});

@@ -1,7 +1,7 @@
 // The dialogs that change a flow policy and its keys.
 
-import { openAction } from '../components/dialog.js';
-import { checkbox, field, input, radios } from '../components/form.js';
+import { openAction, PartialFailure } from '../components/dialog.js';
+import { checkbox, field, input, nameInput, radios } from '../components/form.js';
 import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { count, groupName, plural } from '../lib/format.js';
@@ -99,15 +99,40 @@ export const removePolicy = (at, flow) => openAction({
 });
 
 /**
+ * Returns the plan of an override for a group that has no policy, which it needs.
  * @param {GroupOnQueue} at
+ * @param {Flow} flow
+ * @param {string} key
+ * @param {Call} save
+ * @param {string} done
+ */
+function withFirstPolicy(at, flow, key, save, done) {
+  const calls = [basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at, {})), basedOn({}, save)];
+  return {
+    effect: 'The group has no flow policy, so this also sets one without limits, under which each partition is a key and the keys take turns. ' +
+      `These limits apply to the partition “${key}”. For a customer with several partitions, set a policy with a key separator first.`,
+    calls,
+    async run() {
+      await send(calls[0]);
+      await send(calls[1]).catch((error) => {
+        throw new PartialFailure(`The policy is set, but saving the override has failed: ${error.message}`, null);
+      });
+      return done;
+    },
+  };
+}
+
+/**
+ * @param {GroupOnQueue} at
+ * @param {Flow} flow
  * @param {FlowKey} [listed] without it, the dialog asks for a key
  */
-export function overrideKey(at, listed) {
+export function overrideKey(at, flow, listed) {
   const override = listed?.override ?? {};
   openAction({
     title: listed ? `Override the limits of “${listed.key}”` : 'Override the limits of a key',
     fields: [
-      !listed && field('Key', input('key', { required: true })),
+      !listed && field('Key', nameInput('key', { required: true })),
       limitFields('Its own limits', '', override, { unset: 'As the policy', weight: 'As the policy' }),
       h('div', {},
         checkbox('liftRate', 'No rate for this key', override.lifted?.includes('rate')),
@@ -119,15 +144,17 @@ export function overrideKey(at, listed) {
       if (!listed && !key) return { calls: [], run: async () => '' };
       const { concurrency, rate, weight } = limitsOf(values, '');
       if ((values.liftRate && rate) || (values.liftConcurrency && concurrency)) throw new Error('Set a limit or lift it, but not both');
+      const save = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
+        { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight });
+      const done = `The limits of “${key}” are saved.`;
+      if (flow.leased === undefined) return withFirstPolicy(at, flow, key, save, done);
       const seen = await get('/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key });
       const present = describeLimits(seen.override ?? {});
       if (listed && present !== describeLimits(override)) throw new Error('The override has changed. Close this dialog to see the present one');
       return simplePlan(
         (present ? `This replaces the override that “${key}” has: ${present}. With all fields empty, it has none. ` : `“${key}” has no override yet. `) +
           'The limits of the whole group still apply.',
-        basedOn(seen, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
-          { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight })),
-        `The limits of “${key}” are saved.`);
+        basedOn(seen, save), done);
     },
   });
 }

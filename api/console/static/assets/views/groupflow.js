@@ -28,12 +28,12 @@ export function flowCard(page, at) {
   return card('Flow policy',
     source.extra(({ flow, listing }) => may('work') && h('div', { class: 'row' },
       button(listing ? 'Edit the policy' : 'Set a policy', () => editPolicy(at, flow), 'small'),
-      listing && button('Override a key', () => overrideKey(at), 'small'),
+      button('Override a key', () => overrideKey(at, flow), 'small'),
       listing && button('Remove the policy', () => removePolicy(at, flow), 'small danger'))),
     source.view(({ flow, listing }) => (listing
       ? [
         policyFacts(flow),
-        listing.keys.length > 0 ? keyTable(at, listing.keys) : empty('No key is active'),
+        listing.keys.length > 0 ? keyTable(at, flow, listing.keys) : empty('No key is active'),
         cursorPager(page, source, listing.next, AFTER),
       ]
       : h('p', { class: 'card-body note' }, 'This group has none. A policy limits the rate and the concurrency, and lets customers take turns.'))));
@@ -48,9 +48,10 @@ const policyFacts = (flow) => facts([
 
 /**
  * @param {GroupOnQueue} at
+ * @param {Flow} flow
  * @param {FlowKey[]} keys
  */
-const keyTable = (at, keys) => table('Keys', keys, [
+const keyTable = (at, flow, keys) => table('Keys', keys, [
   { title: 'Key', style: 'name', cell: (k) => k.key || note('(empty)') },
   { title: 'Held', cell: (k) => (k.heldBy ? [badge(k.heldBy), k.until && [' ', note(['ends ', whenDue(k.until)])]] : NONE) },
   { title: 'Ready', style: 'number', help: 'Jobs and ordered partitions that wait', cell: (k) => count(k.ready) },
@@ -62,7 +63,7 @@ const keyTable = (at, keys) => table('Keys', keys, [
     style: 'actions',
     cell: (k) => [
       k.heldBy === 'key_paused' ? button('Resume', () => resumeKey(at, k.key), 'small') : button('Pause', () => pauseKey(at, k.key), 'small'),
-      button('Override', () => overrideKey(at, k), 'small'),
+      button('Override', () => overrideKey(at, flow, k), 'small'),
     ],
   },
 ]);
