@@ -133,6 +133,9 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	f(200, "POST", "/internal/backup", "", "backup - - - {}")
 	f(200, "POST", "/system/maintenance/pop", `{"enabled":true}`, `maintenance.pop - - - {"enabled":true}`)
 	f(200, "POST", "/system/maintenance", `{"enabled":true,"queue":"q"}`, `maintenance.push - - - {"enabled":true}`)
+	if got := h.trail("queue=fixed&partition=p"); len(got) != 1 {
+		t.Errorf("the entries of one partition are %q", got)
+	}
 	if all := strings.Join(h.trail(""), "\n"); strings.Contains(all, `4111"`) {
 		t.Errorf("the trail has the content of a message:\n%s", all)
 	}
@@ -181,6 +184,7 @@ func TestTheTrailIsFilteredPagedAndKeptForEachTenant(t *testing.T) {
 	f("queue=c", "200 {[] <nil>}")
 	f("consumerGroup=g", "200 {[{3}] <nil>}")
 	f("action=queue.configure&from=2020-01-01&to=2200-01-01", "200 {[{2} {1}] <nil>}")
+	f("partition=p", "200 {[] <nil>}")
 	f("from=2200-01-01", "200 {[] <nil>}")
 	f("to=2020-01-01", "200 {[] <nil>}")
 	for _, bad := range []string{"action=queue.destroy", "after=0", "after=x", "group=g", "from=soon"} {

@@ -63,6 +63,9 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 		if kind == "time" {
 			schema = map[string]any{"type": "string"} // a date alone is one too
 		}
+		if name == "action" {
+			schema["enum"] = httpx.ActionsOf(routes())
+		}
 		parameters = append(parameters, map[string]any{"name": name, "in": "query", "schema": schema})
 	}
 	if len(parameters) > 0 {

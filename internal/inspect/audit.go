@@ -98,6 +98,7 @@ type AuditQuery struct {
 	Tenant                queend.ID
 	Action                string
 	Subject, Queue, Group *string
+	Partition             *string
 	From, To              int64 // microseconds, To excluded
 	After                 int64 // Next of the previous page; 0: begin with the newest entry
 	Limit                 int   // less than 1 counts as 1
@@ -106,7 +107,8 @@ type AuditQuery struct {
 func (q *AuditQuery) matches(a *AuditEntry) bool {
 	same := func(wanted, got *string) bool { return wanted == nil || got != nil && *got == *wanted }
 	return (q.Action == "" || a.Action == q.Action) && a.At >= q.From && (q.To == 0 || a.At < q.To) &&
-		same(q.Subject, a.Subject) && same(q.Queue, a.Queue) && same(q.Group, a.Group)
+		same(q.Subject, a.Subject) && same(q.Queue, a.Queue) && same(q.Group, a.Group) &&
+		same(q.Partition, a.Partition)
 }
 
 // AuditPage is a page of entries, the newest first.

@@ -59,6 +59,41 @@ test('the audit trail lists changes, the newest first', async ({ ui, page, broke
   await expect(ui.rows('Audit trail')).toHaveText([/retryLimit: 5/]);
 });
 
+test('the audit trail is filtered by action, group, partition and time', async ({ ui, page, broker }) => {
+  const actions = ui.column('Audit trail', 3);
+  await broker.configure('orders');
+  await broker.push('orders', 'eu', ['a']);
+  await broker.post('consumer-groups/billing/queues/orders/seek', { toBeginning: true });
+  await broker.post('resources/queues/orders/purge', { partition: 'eu' });
+  for (const [label, text, found] of [['Partition', ' eu ', 'queue.purge'], ['Group', 'billing', 'group.seek']]) {
+    await ui.open('system/audit');
+    await page.getByLabel(label, { exact: true }).fill(text);
+    await expect(actions).toHaveText([found]);
+  }
+  await ui.open('system/audit');
+  await page.getByLabel('Action').selectOption('queue.configure');
+  await expect(actions).toHaveText(['queue.configure']);
+  await page.getByLabel('From').fill('2101-01-01T00:00');
+  await expect(ui.main).toContainText('No change matches');
+  await page.getByLabel('From').fill('2001-01-01T00:00');
+  await expect(actions).toHaveText(['queue.configure']);
+  await page.getByLabel('Before').fill('2002-01-01T00:00');
+  await expect(ui.main).toContainText('No change matches');
+  await page.reload();
+  await expect(page.getByLabel('Action')).toHaveValue('queue.configure');
+});
+
+test('on a phone, the audit trail shows who has changed what', async ({ ui, page, broker }) => {
+  await broker.configure('mail', { retryLimit: 5 });
+  const wide = page.viewportSize();
+  await page.setViewportSize({ width: 400, height: 800 });
+  await ui.open('system/audit');
+  for (const text of ['127.0.0.1', 'queue.configure', 'retryLimit: 5']) {
+    await expect(ui.rows('Audit trail').getByText(text)).toBeInViewport({ ratio: 1 });
+  }
+  await page.setViewportSize(wide);
+});
+
 test('the audit trail shows nested details as JSON', async ({ ui, broker }) => {
   await broker.configure('mail', {});
   await broker.setFlow('mail', 'mailer', { keySeparator: '<b>', perKey: { rate: { messages: 5, perSeconds: 60, burst: 2 } } });

@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Answer("audit", listAudit),
-	httpx.Params("action subject queue consumerGroup from:time to:time limit:integer after"))
+	httpx.Params("action subject queue consumerGroup partition from:time to:time limit:integer after"))
 
 func listAudit(ctx context.Context, r *httpx.Request) (*wire.AuditPage, error) {
 	q := &r.Query
@@ -21,7 +21,7 @@ func listAudit(ctx context.Context, r *httpx.Request) (*wire.AuditPage, error) {
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
 		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
 		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),
-		Limit: q.Limit(100, 1000),
+		Partition: q.Optional("partition"), Limit: q.Limit(100, 1000),
 	}
 	if q.Text("after", "") != "" {
 		if filter.After = q.Int("after", 0); filter.After < 1 {

@@ -259,8 +259,8 @@ func ShortDetail(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxDetailBytes)], "")
 }
 
-// actionsOf returns the actions of the audited routes, sorted.
-func actionsOf(routes []Route) (actions []string) {
+// ActionsOf returns the actions of the audited routes, sorted.
+func ActionsOf(routes []Route) (actions []string) {
 	for i := range routes {
 		actions = append(actions, routes[i].Audit.Names()...)
 	}

@@ -120,7 +120,7 @@ func (s *Server) Start(routes []Route) error {
 		r.Operation = operationOf(r.Pattern)
 		r.seconds = s.Metrics.Latency(r.Operation)
 	}
-	s.routes, s.Actions = NewRouter(routes), actionsOf(routes)
+	s.routes, s.Actions = NewRouter(routes), ActionsOf(routes)
 	fasthttp.SetBodySizePoolLimit(-1, transport.PooledBody) // Upload keeps large request bodies out of their pool
 	s.HTTP = fasthttp.Server{
 		Handler:        s.Serve,

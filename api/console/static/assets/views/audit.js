@@ -1,11 +1,13 @@
 // Who changed what, and when.
 
+import { isoTime } from '../actions/queue.js';
 import { filters } from '../components/form.js';
 import { card, code, link, note, when } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { cursorPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
-import { clip, groupName } from '../lib/format.js';
+import { h } from '../lib/dom.js';
+import { clip, groupName, groupNamed } from '../lib/format.js';
 import { jobHref, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
@@ -14,21 +16,55 @@ import { Source } from '../lib/source.js';
 /** @param {Page} page */
 export function auditTab(page) {
   const source = new Source(page, (signal) => {
-    const { queue, subject, after } = Object.fromEntries(page.params);
-    return get('/api/v1/audit', { queue, subject, after, limit: PAGE }, signal);
+    const { action, queue, consumerGroup, partition, subject, from, to, after } = Object.fromEntries(page.params);
+    const period = { from: from && isoTime(from), to: to && isoTime(to) };
+    return get('/api/v1/audit', { action, queue, consumerGroup: groupNamed(consumerGroup), partition, subject, ...period, after, limit: PAGE }, signal);
   }, 10);
+  const nothing = () => (page.params.size > 0
+    ? empty('No change matches')
+    : empty('No changes', 'Configuring, purging, pausing, seeking and replaying are recorded here.'));
   return card('Administrative changes',
-    filters(page, source, [{ name: 'queue', label: 'Queue' }, { name: 'subject', label: 'Token subject' }]),
+    auditFilters(page, source),
     source.view(({ entries, nextAfter }) => [
-      entries.length === 0 ? empty('No changes', 'Configuring, purging, pausing, seeking and replaying are recorded here.') : table('Audit trail', entries, [
+      entries.length === 0 ? nothing() : h('div', { class: 'stacked' }, table('Audit trail', entries, [
         { title: 'When', cell: (e) => when(e.time) },
-        { title: 'Who', style: 'name wide', cell: (e) => [e.subject, ' ', note(e.address)] },
+        { title: 'Who', style: 'name', cell: (e) => [e.subject, ' ', note(e.address)] },
         { title: 'Action', cell: (e) => [code(e.action), e.uncertain && note(' (may have failed)')] },
         { title: 'On', style: 'name phrase', cell: target },
-        { title: 'Details', style: 'prose wide', cell: (e) => note(detailsOf(e)) },
-      ]),
+        { title: 'Details', style: 'prose', cell: (e) => note(detailsOf(e)) },
+      ])),
       cursorPager(page, source, nextAfter),
     ]));
+}
+
+/**
+ * Reads the names of the actions from the broker's OpenAPI document.
+ * @param {AbortSignal} signal
+ */
+async function loadActions(signal) {
+  /** @typedef {{paths: Record<string, {get: {parameters: {name: string, schema: {enum?: string[]}}[]}}>}} Document */
+  const { paths } = /** @type {Document} */ (/** @type {unknown} */ (await get('/openapi.json', {}, signal)));
+  return paths['/api/v1/audit'].get.parameters.find(({ name }) => name === 'action')?.schema.enum ?? [];
+}
+
+/**
+ * @param {Page} page
+ * @param {{refresh(): unknown}} source
+ */
+function auditFilters(page, source) {
+  /** @type {string[] | undefined} */
+  let actions;
+  // With its key, the form is left alone by a refresh.
+  return new Source(page, async (signal) => (actions ??= await loadActions(signal))).extra((all) =>
+    h('div', { class: 'live', 'data-key': 'filters' }, filters(page, source, [
+      { name: 'action', label: 'Action', choices: [['', 'Any action'], ...all.map((name) => /** @type {[string, string]} */ ([name, name]))] },
+      { name: 'queue', label: 'Queue', kind: 'name' },
+      { name: 'consumerGroup', label: 'Group', kind: 'name' },
+      { name: 'partition', label: 'Partition', kind: 'name' },
+      { name: 'subject', label: 'Token subject', kind: 'name' },
+      { name: 'from', label: 'From', kind: 'time' },
+      { name: 'to', label: 'Before', kind: 'time' },
+    ])));
 }
 
 /** @param {Entry} entry */
