@@ -66,3 +66,29 @@ for (const [action, consequence] of [['Purge', 'push to the queue'], ['Delete', 
     expect(await pending(broker)).toEqual([]);
   });
 }
+
+test('a recurring timer shows its last firing', async ({ ui, broker }) => {
+  await broker.schedule('mail', ['digest'], '1', { cron: '@yearly', txn: 'it\'s "d"' });
+  await ui.open('timers/mail/digest');
+  await expect(ui.value('Last firing')).toContainText('It has not fired');
+  await ui.button('Fire now').click();
+  await ui.confirm('Fire now');
+  await expect(ui.value('Last firing')).toContainText('Pending');
+  await ui.value('Last firing').getByRole('link').click();
+  await expect(ui.main.getByRole('heading', { level: 1 })).toContainText('it\'s "d"@now-');
+});
+
+test('a queue that has only timers says so, and leads to them', async ({ ui, broker }) => {
+  ui.expectFailures(404);
+  await broker.schedule('later', ['daily'], '1', { cron: '@yearly' });
+  await ui.open('queues/never');
+  await expect(ui.main).toContainText('Not found');
+  for (const route of ['queues/later/options', 'queues/later']) {
+    await ui.open(route);
+    await expect(ui.main).toContainText('This queue has only timers');
+    await expect(ui.main.getByText('Not found').filter({ visible: true })).toHaveCount(0);
+  }
+  await ui.link('Show the timers').click();
+  await ui.link('daily').click();
+  await expect(ui.value('Last firing')).toContainText('It has not fired');
+});

@@ -24,8 +24,21 @@ export function forbidden(reason) {
 
 export const clusterLink = () => h('a', { href: href(['system', 'cluster']) }, 'Show the cluster');
 
+/** What a loader throws if there is nothing to show, and it knows why. */
+export class Absence extends Error {
+  /**
+   * @param {string} title
+   * @param {() => Child} detail
+   */
+  constructor(title, detail) {
+    super(title);
+    this.detail = detail;
+  }
+}
+
 /** @param {Error} error */
 export function failure(error) {
+  if (error instanceof Absence) return empty(error.message, error.detail());
   if (!(error instanceof APIError)) return empty('This cannot be shown', error.message);
   if (error.status === 403) return forbidden(error.message);
   if (error.body.code === 'no_leader') return empty('Waiting for a leader', [`${sentence(error.message)} `, clusterLink()]);

@@ -9,6 +9,7 @@ import { trafficCard, trafficFigures } from '../components/traffic.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, groupName, NONE, plural, queueName } from '../lib/format.js';
+import { explainMissing } from '../lib/missingqueue.js';
 import { groupHref, href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -31,7 +32,7 @@ const TABS = {
  * @param {string} [tab]
  */
 export function queueView(page, queue, tab = '') {
-  const source = new Source(page, (signal) => get('/api/v1/backlog', { queue }, signal), 3);
+  const source = new Source(page, (signal) => get('/api/v1/backlog', { queue }, signal).catch(explainMissing(queue, signal)), 3);
   const [label, view] = queue !== '' && Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
   return [
     pageHead({

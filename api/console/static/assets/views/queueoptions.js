@@ -8,6 +8,7 @@ import { table } from '../components/table.js';
 import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { plural } from '../lib/format.js';
+import { explainMissing } from '../lib/missingqueue.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 

@@ -1,15 +1,16 @@
 // One pending timer, with the message that it will push.
 
 import { cancelTimer, fireTimer } from '../actions/timers.js';
+import { badge } from '../components/badge.js';
 import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
-import { get } from '../lib/api.js';
+import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, dateTime, duration, upcoming } from '../lib/format.js';
-import { href, queueHref, timersHref } from '../lib/route.js';
+import { href, messageHref, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 import { headersCard } from './message.js';
@@ -20,7 +21,14 @@ import { headersCard } from './message.js';
  * @param {string} timerKey
  */
 export function timerView(page, queue, timerKey) {
-  const source = new Source(page, (signal) => get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey }, signal), 5);
+  /** @type {{before?: string, firing: Firing} | undefined} */
+  let known;
+  const source = new Source(page, async (signal) => {
+    const t = await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey }, signal);
+    // Each firing gives the timer the id of its next message, so the search is repeated only then.
+    if (t.cron && known?.before !== t.messageId) known = { before: t.messageId, firing: await lastFiring(t, signal) };
+    return { ...t, firing: t.cron ? known?.firing : undefined };
+  }, 5);
   return [
     pageHead({
       title: clip(timerKey, 100),
@@ -33,7 +41,7 @@ export function timerView(page, queue, timerKey) {
     featureNotices(page),
     holdNotice(page),
     source.view((t) => (t.found
-      ? h('div', { class: 'columns top' }, payloadCard(t), h('div', { class: 'stack' }, card('Timer', null, details(t)), headersCard(t)))
+      ? h('div', { class: 'columns top' }, payloadCard(t), h('div', { class: 'stack' }, card('Timer', null, details(t, t.firing)), headersCard(t)))
       : empty('This timer is not pending', 'It has fired, was cancelled, or never existed.'))),
   ];
 }
@@ -58,12 +66,43 @@ function decodedJSON(base64) {
   }
 }
 
-/** @param {Timer} t */
-const details = (t) => facts([
+/** How many of the newest messages are searched for the last firing. */
+const SCAN = 25_000;
+
+/** @typedef {{message?: ListedMessage, whyNone: string}} Firing */
+
+/**
+ * Finds the newest message of a recurring timer, by the id that the timer gives it.
+ * @param {Timer} t
+ * @param {AbortSignal} signal
+ * @returns {Promise<Firing>}
+ */
+async function lastFiring({ queue, txn, createdAt }, signal) {
+  const where = JSON.stringify([['transactionId', 'prefix', `${txn}@`]]);
+  const whyNone = 'It has not fired, or its messages are no longer stored';
+  try {
+    const { messages: [message], nextAfter } = await get('/api/v1/messages', { queue, where, from: createdAt, limit: 1, scanLimit: SCAN }, signal);
+    return { message, whyNone: nextAfter ? 'Not among the newest messages of the queue' : whyNone };
+  } catch (error) {
+    if (!(error instanceof APIError) || error.unreachable) throw error;
+    return { whyNone: error.status === 404 ? whyNone : `Unknown: ${error.message}` };
+  }
+}
+
+/** @param {Firing} firing */
+const firingText = ({ message, whyNone }) =>
+  (message ? [link(messageHref(message), dateTime(message.createdAt)), ' ', badge(message.status)] : note(whyNone));
+
+/**
+ * @param {Timer} t
+ * @param {Firing} [firing]
+ */
+const details = (t, firing) => facts([
   ['Queue', link(queueHref(t.queue), t.queue)],
   ['Partition', t.partition],
   ['Due', t.deliverAt && [dateTime(t.deliverAt), ' ', note(upcoming(t.deliverAt))]],
   ['Repeats', t.cron && [code(t.cron), ' ', note(t.timeZone)]],
+  ['Last firing', firing && firingText(firing)],
   ['Priority', t.priority],
   ['Lifetime', t.ttlSeconds && [duration(t.ttlSeconds), ' ', note('from its firing')]],
   ['Scheduled', t.updatedAt && dateTime(t.updatedAt)],
