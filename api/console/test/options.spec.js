@@ -75,3 +75,20 @@ test('keeping results for less time warns, and 0 counts as a day', async ({ ui, 
     await ui.open('queues/orders/options');
   }
 });
+
+test('unsaved changes outlast a change of tab, and stay with their queue', async ({ ui, page, broker }) => {
+  const retries = page.getByLabel('Retries', { exact: true });
+  await broker.configure('mail', { retryLimit: 5 });
+  await retries.fill('2');
+  await ui.link('Partitions').click();
+  await ui.open('queues/mail/options');
+  await expect(retries).toHaveValue('5');
+  await ui.open('queues/orders/options');
+  await expect(retries).toHaveValue('2');
+  await ui.button('Review the changes').click();
+  await ui.confirm('Save');
+  await broker.configure('orders', { retryLimit: 9 });
+  await ui.link('Partitions').click();
+  await ui.link('Options').click();
+  await expect(retries).toHaveValue('9');
+});

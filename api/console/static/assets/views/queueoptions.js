@@ -25,7 +25,10 @@ import { Source } from '../lib/source.js';
 /** @typedef {string | number | boolean} Value */
 /** @typedef {Record<string, Value | undefined>} Stored the broker leaves out its own options while they are at their defaults */
 /** @typedef {{option: Option, from: Value, to: Value}} Change */
-/** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form when the stored options change */
+/** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form */
+
+/** The draft of each queue, by its id. It lasts until the console is reloaded. @type {Map<string, Draft>} */
+const drafts = new Map();
 
 /**
  * @param {Page} page
@@ -36,12 +39,12 @@ export function optionsTab(page, queue) {
   let sections;
   const source = new Source(page, async (signal) => {
     sections ??= await loadSections(signal);
-    const { options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal);
-    return { sections, options };
+    const { id, options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal).catch(explainMissing(queue, signal));
+    const draft = drafts.get(id) ?? { changes: [] };
+    drafts.set(id, draft);
+    return { sections, options, draft };
   });
-  /** @type {Draft} */
-  const draft = { changes: [] };
-  return source.view((data) => optionsForm(queue, data.sections, data.options, draft));
+  return source.view((data) => optionsForm(queue, data.sections, data.options, data.draft));
 }
 
 /**
