@@ -37,7 +37,7 @@ const VIEWS = {
   ],
   'timers and state': [
     ['timers/orders', 'Europe/Rome', ['Cancel', 'Fire now', 'Cancel many']],
-    ['timers/orders/daily', 'Transaction id'],
+    ['timers/orders/daily', 'Last firing'],
     ['state?namespace=carts', 'eu/alice', ['eu/alice', 'Delete']],
     ['state/locks', 'export', ['Release']],
     ['state/streams', 'totals'],

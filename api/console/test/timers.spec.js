@@ -76,28 +76,49 @@ for (const [action, consequence] of [['Purge', 'push to the queue'], ['Delete', 
   });
 }
 
-test('a recurring timer shows its last firing', async ({ ui, broker }) => {
-  await broker.schedule('mail', ['digest'], '1', { cron: '@yearly', txn: 'it\'s "d"' });
-  await ui.open('timers/mail/digest');
-  await expect(ui.value('Last firing')).toContainText('It has not fired');
-  await ui.button('Fire now').click();
-  await ui.confirm('Fire now');
-  await expect(ui.value('Last firing')).toContainText('Pending');
-  await ui.value('Last firing').getByRole('link').click();
-  await expect(ui.main.getByRole('heading', { level: 1 })).toContainText('it\'s "d"@now-');
-});
+for (const delivery of ['ordered', 'parallel']) {
+  test(`a recurring timer shows its last firing into a queue that is ${delivery}`, async ({ ui, broker }) => {
+    const firing = ui.card('Last firing');
+    await ui.hurry();
+    await broker.configure('reports', { delivery });
+    await broker.schedule('reports', ['digest'], '1', { cron: '@yearly', txn: 'it\'s "d"' });
+    await ui.open('timers/reports/digest');
+    await expect(firing).toContainText('It has not fired');
+    await ui.button('Fire now').click();
+    await ui.confirm('Fire now');
+    await expect(firing).toContainText('Pending');
+    await broker.consume('reports', 'writer');
+    await expect(firing).not.toContainText('Pending');
+    await firing.getByRole('link').click();
+    await expect(ui.main.getByRole('heading', { level: 1 })).toContainText('it\'s "d"@now-');
+  });
+}
 
 test('a queue that has only timers says so, and leads to them', async ({ ui, broker }) => {
   ui.expectFailures(404);
   await broker.schedule('later', ['daily'], '1', { cron: '@yearly' });
   await ui.open('queues/never');
   await expect(ui.main).toContainText('Not found');
-  for (const route of ['queues/later/options', 'queues/later']) {
-    await ui.open(route);
-    await expect(ui.main).toContainText('This queue has only timers');
+  const ONLY = 'This queue has only timers';
+  const tabs = { '/jobs': 'daily', '/partitions': ONLY, '/tail': 'Waiting for messages', '/options': ONLY, '': ONLY };
+  for (const [tab, text] of Object.entries(tabs)) {
+    await ui.open(`queues/later${tab}`);
+    await expect(ui.main).toContainText(text);
     await expect(ui.main.getByText('Not found').filter({ visible: true })).toHaveCount(0);
   }
   await ui.link('Show the timers').click();
   await ui.link('daily').click();
-  await expect(ui.value('Last firing')).toContainText('It has not fired');
+  await expect(ui.card('Last firing')).toContainText('It has not fired');
+});
+
+test('the job of a recurring timer has no button for what the broker would refuse', async ({ ui, broker }) => {
+  await broker.configure('reports');
+  await broker.schedule('reports', ['daily'], '1', { cron: '@yearly' });
+  await ui.open('queues/reports/jobs');
+  for (const [opener, confirm] of [['Cancel', 'Cancel the job'], ['Run now', 'Run now']]) {
+    await ui.button(opener).click();
+    await expect(ui.dialog).toContainText('Cancel or fire its recurring timer instead');
+    await expect(ui.button(confirm, ui.dialog)).toBeDisabled();
+    await ui.page.keyboard.press('Escape');
+  }
 });

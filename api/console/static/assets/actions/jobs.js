@@ -35,6 +35,8 @@ const named = (jobs) => (jobs.length === 1 ? `the job “${clip(jobs[0].id, 100)
 const request = (verb, { queue, id, partition }, group) => call('post', `/api/v1/jobs/{queue}/{txn}/${verb}`,
   { queue, txn: id, partition: partition === DEFAULT_PARTITION ? null : partition, group });
 
+const RECURS = 'The broker will refuse this. Cancel or fire its recurring timer instead.';
+
 /** @param {Job} job */
 async function recurs({ queue, state, timerKey }) {
   if (state === 'suspended') return false;
@@ -42,16 +44,24 @@ async function recurs({ queue, state, timerKey }) {
 }
 
 /**
- * Says what an action would do, by the states that the jobs have now.
+ * Says what an action would do, by the states that the jobs have now, and whether it could affect any.
  * @param {Job[]} jobs
  * @param {(job: Job) => string} effectOn
  */
 async function preview(jobs, effectOn) {
   const { queue, group } = jobs[0];
   const effects = await Promise.all((await lookUp({ queue, group }, jobs)).map(async (job) => {
-    if (await recurs(job)) return 'The broker will refuse this. Cancel or fire its recurring timer instead.';
+    if (await recurs(job)) return RECURS;
     return job.state ? effectOn(job) : 'The broker no longer knows it.';
   }));
+  return { effects: listEffects(jobs, effects), isRefused: effects.every((effect) => effect === RECURS) };
+}
+
+/**
+ * @param {Job[]} jobs
+ * @param {string[]} effects one for each job
+ */
+function listEffects(jobs, effects) {
   if (jobs.length === 1) return h('p', {}, effects[0]);
   return [...new Set(effects)].map((effect) => {
     const ids = jobs.filter((_, i) => effects[i] === effect).map(({ id }) => `“${clip(id, 60)}”`);
@@ -136,10 +146,10 @@ export function cancelJobs(selection, groups, onRun) {
       const calls = jobs.map((job) => request('cancel', job, only ? group : undefined));
       const others = only ? 'The other groups are not affected.'
         : `That is the effect for “${groupName(group)}”. The cancel also holds for every other group.`;
-      const effects = await preview(jobs, cancelEffect);
+      const { effects, isRefused } = await preview(jobs, cancelEffect);
       return {
         effect: h('div', { class: 'stack' }, effects, groups.length > 1 && h('p', {}, others)),
-        calls,
+        calls: isRefused ? [] : calls,
         run: (progress) => sendEach({ verb, jobs, calls, outcomeOf: cancelOutcome }, progress),
       };
     },
@@ -174,9 +184,10 @@ export function retryJobs(selection, onRun) {
       // Dead letters are listed with the newest first, and their replays should keep their order.
       const ordered = jobs[0].deadLetterId ? jobs.toReversed() : jobs;
       const calls = ordered.map((job) => request('retry', job, job.group));
+      const { effects, isRefused } = await preview(jobs, retryEffect);
       return {
-        effect: h('div', { class: 'stack' }, await preview(jobs, retryEffect)),
-        calls,
+        effect: h('div', { class: 'stack' }, effects),
+        calls: isRefused ? [] : calls,
         run: (progress) => sendEach({ verb, jobs: ordered, calls, outcomeOf }, progress),
       };
     },

@@ -12,9 +12,10 @@ import { timersHref } from './route.js';
  * @returns {(error: unknown) => Promise<never>}
  */
 export const explainMissing = (queue, signal) => async (error) => {
-  const isMissing = error instanceof APIError && error.status === 404;
-  if (isMissing && (await get('/api/v1/resources/timers', {}, signal)).queues.some((q) => q.queue === queue)) {
-    throw new Absence('This queue has only timers', () => ['The first one that fires creates it. ', link(timersHref(queue), 'Show the timers')]);
-  }
-  throw error;
+  if (!(error instanceof APIError) || error.status !== 404) throw error;
+  // Timers may be switched off, and then the first failure is the better answer.
+  const listing = await get('/api/v1/resources/timers', {}, signal).catch(() => undefined);
+  if (!listing?.queues.some((q) => q.queue === queue)) throw error;
+  throw new Absence('This queue has only timers',
+    () => ['The first one that fires creates it. ', link(timersHref(queue), 'Show the timers')]);
 };

@@ -32,7 +32,8 @@ const TABS = {
  * @param {string} [tab]
  */
 export function queueView(page, queue, tab = '') {
-  const source = new Source(page, (signal) => get('/api/v1/backlog', { queue }, signal).catch(explainMissing(queue, signal)), 3);
+  const source = new Source(page, (signal) =>
+    get('/api/v1/backlog', { queue }, signal).catch(explainMissing(queue, signal)), 3);
   const [label, view] = queue !== '' && Object.hasOwn(TABS, tab) ? TABS[tab] : ['Summary', () => summary(page, queue, source)];
   return [
     pageHead({

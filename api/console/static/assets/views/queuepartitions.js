@@ -7,6 +7,7 @@ import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { bytes, count, NONE } from '../lib/format.js';
+import { explainMissing } from '../lib/missingqueue.js';
 import { href } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -18,7 +19,8 @@ import { Source } from '../lib/source.js';
 export function partitionsTab(page, queue) {
   const source = new Source(page, (signal) => {
     const { prefix, sort, after } = Object.fromEntries(page.params);
-    return get('/api/v1/resources/queues/{queue}/partitions', { queue, prefix, sort, after, limit: PAGE }, signal);
+    return get('/api/v1/resources/queues/{queue}/partitions', { queue, prefix, sort, after, limit: PAGE }, signal)
+      .catch(explainMissing(queue, signal));
   }, 5);
   return card('Partitions',
     filters(page, source, [

@@ -1,16 +1,16 @@
 // One pending timer, with the message that it will push.
 
 import { cancelTimer, fireTimer } from '../actions/timers.js';
-import { badge } from '../components/badge.js';
 import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
+import { messageTable } from '../components/messagetable.js';
 import { button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
-import { empty } from '../components/states.js';
+import { empty, sentence } from '../components/states.js';
 import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, dateTime, duration, upcoming } from '../lib/format.js';
-import { href, messageHref, queueHref, timersHref } from '../lib/route.js';
+import { href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 import { headersCard } from './message.js';
@@ -21,13 +21,16 @@ import { headersCard } from './message.js';
  * @param {string} timerKey
  */
 export function timerView(page, queue, timerKey) {
-  /** @type {{before?: string, firing: Firing} | undefined} */
-  let known;
+  /** @type {Timer | undefined} */
+  let timer;
+  // The search may be slow, so the rest of the page does not wait for it.
+  const firing = new Source(page, async (signal) => (timer?.cron ? lastFiring(timer, signal) : null), 30);
   const source = new Source(page, async (signal) => {
     const t = await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey }, signal);
-    // Each firing gives the timer the id of its next message, so the search is repeated only then.
-    if (t.cron && known?.before !== t.messageId) known = { before: t.messageId, firing: await lastFiring(t, signal) };
-    return { ...t, firing: t.cron ? known?.firing : undefined };
+    const hasFired = t.messageId !== timer?.messageId; // that is the id of its next message
+    timer = t;
+    if (hasFired) void firing.refresh();
+    return t;
   }, 5);
   return [
     pageHead({
@@ -41,8 +44,9 @@ export function timerView(page, queue, timerKey) {
     featureNotices(page),
     holdNotice(page),
     source.view((t) => (t.found
-      ? h('div', { class: 'columns top' }, payloadCard(t), h('div', { class: 'stack' }, card('Timer', null, details(t, t.firing)), headersCard(t)))
+      ? h('div', { class: 'columns top' }, payloadCard(t), h('div', { class: 'stack' }, card('Timer', null, details(t)), headersCard(t)))
       : empty('This timer is not pending', 'It has fired, was cancelled, or never existed.'))),
+    firing.extra((found) => found && firingCard(found)),
   ];
 }
 
@@ -66,43 +70,38 @@ function decodedJSON(base64) {
   }
 }
 
-/** How many of the newest messages are searched for the last firing. */
+/** How many of the newest messages of a partition are searched for the last firing. */
 const SCAN = 25_000;
-
-/** @typedef {{message?: ListedMessage, whyNone: string}} Firing */
 
 /**
  * Finds the newest message of a recurring timer, by the id that the timer gives it.
  * @param {Timer} t
  * @param {AbortSignal} signal
- * @returns {Promise<Firing>}
+ * @returns {Promise<{messages: ListedMessage[], whyNone: string}>}
  */
-async function lastFiring({ queue, txn, createdAt }, signal) {
+async function lastFiring({ queue, partition, txn, createdAt }, signal) {
   const where = JSON.stringify([['transactionId', 'prefix', `${txn}@`]]);
-  const whyNone = 'It has not fired, or its messages are no longer stored';
+  const search = { queue, partition, where, from: createdAt, limit: 1, scanLimit: SCAN };
+  const none = 'It has not fired, or its messages are no longer stored in its partition.';
   try {
-    const { messages: [message], nextAfter } = await get('/api/v1/messages', { queue, where, from: createdAt, limit: 1, scanLimit: SCAN }, signal);
-    return { message, whyNone: nextAfter ? 'Not among the newest messages of the queue' : whyNone };
+    const { messages, nextAfter } = await get('/api/v1/messages', search, signal);
+    return { messages, whyNone: nextAfter ? 'It is not among the newest messages of its partition.' : none };
   } catch (error) {
     if (!(error instanceof APIError) || error.unreachable) throw error;
-    return { whyNone: error.status === 404 ? whyNone : `Unknown: ${error.message}` };
+    return { messages: [], whyNone: error.status === 404 ? none : `The search has failed: ${sentence(error.message)}` };
   }
 }
 
-/** @param {Firing} firing */
-const firingText = ({ message, whyNone }) =>
-  (message ? [link(messageHref(message), dateTime(message.createdAt)), ' ', badge(message.status)] : note(whyNone));
+/** @param {Awaited<ReturnType<typeof lastFiring>>} firing */
+const firingCard = ({ messages, whyNone }) => card('Last firing', null,
+  messages.length > 0 ? messageTable(messages, false) : h('p', { class: 'card-body note' }, whyNone));
 
-/**
- * @param {Timer} t
- * @param {Firing} [firing]
- */
-const details = (t, firing) => facts([
+/** @param {Timer} t */
+const details = (t) => facts([
   ['Queue', link(queueHref(t.queue), t.queue)],
   ['Partition', t.partition],
   ['Due', t.deliverAt && [dateTime(t.deliverAt), ' ', note(upcoming(t.deliverAt))]],
   ['Repeats', t.cron && [code(t.cron), ' ', note(t.timeZone)]],
-  ['Last firing', firing && firingText(firing)],
   ['Priority', t.priority],
   ['Lifetime', t.ttlSeconds && [duration(t.ttlSeconds), ' ', note('from its firing')]],
   ['Scheduled', t.updatedAt && dateTime(t.updatedAt)],
