@@ -86,4 +86,5 @@ func TestAuditNamesWhoChangedWhat(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 	s.refused(exit.Empty, "audit -to 1h"+ops)
+	s.refused(exit.Empty, "audit -partition p"+ops)
 }

@@ -29,13 +29,15 @@ func AuditCommand(c *command.Console) *cli.Command {
 	n := 50
 	r.StringFlag(&q.Queue, "queue", "list only changes of this queue")
 	r.StringFlag(&q.Group, "group", "list only changes of this group")
+	r.StringFlag(&q.Partition, "partition", "list only changes of this partition")
 	r.StringFlag(&q.Subject, "subject", "list only changes by tokens with this subject")
 	r.StringFlag(&q.Action, "action", "list only this action, such as queue.delete")
 	r.TimeFlag(&q.From, "from", "list only changes at or after this `TIME`")
 	r.TimeFlag(&q.To, "to", "list only changes before this `TIME`")
 	r.IntFlag(&n, "n", "maximum number of changes")
 	return r.Action(0, 0, func() int {
-		if err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), r.NotEmpty("queue", "group", "subject", "action")); err != nil {
+		emptyFilter := r.NotEmpty("queue", "group", "partition", "subject", "action")
+		if err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), emptyFilter); err != nil {
 			return r.UsageError(err)
 		}
 		entries, err := collect(r, n, func(after string, limit int) ([]client.AuditEntry, string, error) {
