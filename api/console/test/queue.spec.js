@@ -162,7 +162,7 @@ test('the focus does not pass to another row when the order changes', async ({ u
   await expect(ui.button('Purge', ui.row('Partitions', 'customer-8'))).not.toBeFocused();
 });
 
-test('spaces around a typed name or id are dropped, but not those of an existing queue', async ({ ui, page, broker }) => {
+test('spaces around a typed name are dropped, but not those of an existing one', async ({ ui, page, broker }) => {
   await ui.open();
   await ui.button('Create a queue').click();
   await ui.dialog.getByLabel('Name').fill(' ');
@@ -179,11 +179,21 @@ test('spaces around a typed name or id are dropped, but not those of an existing
   await ui.dialog.getByLabel('Partition').first().fill(' eu ');
   await ui.dialog.getByLabel('Transaction id').fill(' t-1 ');
   await ui.confirm('Push');
-  expect((await broker.get('messages', { queue: 'odd ' })).messages).toMatchObject([{ partition: 'eu', transactionId: 't-1' }]);
+  const { messages } = await broker.get('messages', { queue: 'odd ' });
+  expect(messages).toMatchObject([{ partition: 'eu', transactionId: 't-1' }]);
 
   await ui.open('messages?by=transactionId');
   await page.getByLabel('Search text').fill('t-1 ');
   await page.getByLabel('Partition').fill('eu ');
   await page.getByLabel('Search text').press('Enter');
   await expect(page).toHaveURL(/text=t-1&partition=eu$/);
+
+  await ui.open('queues/fresh/jobs');
+  await page.getByLabel('Find a job by its id').fill(' t-1 ');
+  await page.keyboard.press('Enter');
+  await expect(page).toHaveURL(/text=t-1&/);
+
+  await ui.open('dead-letters?queue=fresh');
+  await page.getByLabel('Partition').fill(' eu ');
+  await expect(page).toHaveURL(/partition=eu$/);
 });

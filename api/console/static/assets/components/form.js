@@ -9,7 +9,8 @@ import { setParams } from '../lib/route.js';
  * Returns the text of a control. A name that the user has not touched keeps its spaces, because it may exist with them.
  * @param {HTMLInputElement} control
  */
-export const valueOf = ({ dataset, value, defaultValue }) => ('trim' in dataset && value !== defaultValue ? value.trim() : value);
+export const valueOf = ({ dataset, value, defaultValue }) =>
+  ('trim' in dataset && value !== defaultValue ? value.trim() : value);
 
 /** @param {HTMLFormElement} form */
 export function valuesOf(form) {
@@ -100,7 +101,10 @@ export function filters(page, source, all) {
     all.map(({ name, label, choices, kind }) => {
       const props = { 'aria-label': label, value: page.params.get(name) };
       if (choices) return select(name, choices, props);
-      if (kind === 'time') return h('label', { class: 'row time' }, h('span', { class: 'note' }, label), input(name, { ...props, type: 'datetime-local' }));
+      if (kind === 'time') {
+        const control = input(name, { ...props, type: 'datetime-local' });
+        return h('label', { class: 'row time' }, h('span', { class: 'note' }, label), control);
+      }
       return (kind === 'name' ? nameInput : input)(name, { ...props, type: 'search', placeholder: label });
     }));
   return form;

@@ -48,8 +48,8 @@ export function lettersCard(page, queue) {
   return card('Dead letters',
     filters(page, { refresh: refreshAll }, [
       { name: 'errorContains', label: 'Error contains' },
-      { name: 'consumerGroup', label: 'Group' },
-      { name: 'partition', label: 'Partition' },
+      { name: 'consumerGroup', label: 'Group', kind: 'name' },
+      { name: 'partition', label: 'Partition', kind: 'name' },
     ]),
     source.view(({ filter, messages, totalCount }) => [
       totalCount > 0 && bulkBar(filter, totalCount, ticks.among(messages)),

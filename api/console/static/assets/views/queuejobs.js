@@ -1,7 +1,7 @@
 // The jobs of a queue by their state, with actions on one or on a selection.
 
 import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
-import { input, valuesOf } from '../components/form.js';
+import { nameInput, valuesOf } from '../components/form.js';
 import { groupChooser, JOB_STATES, jobBadge, jobLink, progressView } from '../components/job.js';
 import { button, card, errorStart, note, when, whenDue } from '../components/page.js';
 import { payloadLine } from '../components/payload.js';
@@ -128,7 +128,7 @@ function idForm(queue) {
   }
   const label = 'Find a job by its id';
   const form = h('form', { class: 'row filters', onsubmit },
-    input('id', { type: 'search', required: true, 'aria-label': label, placeholder: label }));
+    nameInput('id', { type: 'search', required: true, 'aria-label': label, placeholder: label }));
   return form;
 }
 
