@@ -35,7 +35,8 @@ func (o flowOp) run(h *harness) (err error) {
 		return wantRefusal("flow", err, engine.CodeNotFound)
 	case o.Policy != nil:
 		must, may := h.m.refusesSeparator(q.flows[o.At.Group], *o.Policy)
-		if must || (may && err != nil) {
+		isAllowedRefusal := may && err != nil
+		if must || isAllowedRefusal {
 			return wantRefusal("flow", err, engine.CodeConflict)
 		}
 		h.m.setFlow(q, o.At.Group, *o.Policy)

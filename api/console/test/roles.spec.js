@@ -9,7 +9,10 @@ test.beforeEach(({ broker }) => fillShop(broker));
 
 /** The buttons of each view that all readers get, those of a worker's role, and those that only an admin gets besides. */
 const OFFERS = {
-  'queues/orders/groups/billing': { work: ['Pause', 'Rewind', 'Skip the message', 'Skip', 'Release', 'Set a policy', 'Override a key'], admin: ['Delete'] },
+  'queues/orders/groups/billing': {
+    work: ['Pause', 'Rewind', 'Skip the message', 'Skip', 'Release', 'Set a policy', 'Override a key'],
+    admin: ['Delete'],
+  },
   'queues/mail/groups/mailer': {
     work: ['Pause', 'Rewind', 'Skip', 'Resume the key', 'Edit the policy', 'Override a key', 'Remove the policy', 'Resume', 'Override'],
     admin: ['Delete'],

@@ -64,7 +64,7 @@ test('options do not bring back a queue that is deleted before or during the rev
   await expect(ui.button('Save', ui.dialog)).toBeDisabled();
 });
 
-test('a policy does not remove a rate that was set since, and is not left behind for a deleted group', async ({ ui, broker }) => {
+test('a policy spares a rate that was set since, and is not saved for a deleted group', async ({ ui, broker }) => {
   await broker.setFlow('mail', 'mailer', { concurrency: 2 });
   await ui.open(MAILER);
   await ui.button('Edit the policy').click();
@@ -102,6 +102,41 @@ test('an override does not replace one that the user has not seen', async ({ ui,
   await expect(ui.dialog).toContainText('The override has changed');
   await expect(ui.button('Save', ui.dialog)).toBeDisabled();
   expect((await broker.get(`${FLOW}/keys/acme`)).override).toEqual({ weight: 4 });
+});
+
+test('Enter does not replace an override before the dialog has shown it', async ({ ui, broker }) => {
+  await broker.setFlow('mail', 'mailer', {});
+  await broker.text('PUT', `${FLOW}/keys/acme`, { weight: 2 });
+  await ui.open(MAILER);
+  await ui.button('Override a key').click();
+  await ui.dialog.getByLabel('Key', { exact: true }).evaluate((key) => {
+    key.value = 'acme';
+    key.dispatchEvent(new Event('input', { bubbles: true }));
+    key.dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter', bubbles: true }));
+  });
+  await expect(ui.dialog).toContainText('replaces the override that “acme” has');
+  await expect(ui.button('Save', ui.dialog)).toBeEnabled();
+  expect((await broker.get(`${FLOW}/keys/acme`)).override).toEqual({ weight: 2 });
+});
+
+test('an override without a policy does not replace one that was set since', async ({ ui, broker }) => {
+  await ui.open(MAILER);
+  await ui.button('Override a key').click();
+  await ui.dialog.getByLabel('Key', { exact: true }).fill('acme');
+  await expect(ui.dialog).toContainText('also sets one without limits');
+  await expect(ui.button('Save', ui.dialog)).toBeDisabled();
+  await ui.dialog.getByLabel('Weight').fill('2');
+  await refusedAfter(ui, 'Save', () => broker.setFlow('mail', 'mailer', { concurrency: 3 }), 'has changed');
+  expect(await broker.get(FLOW)).toMatchObject({ concurrency: 3 });
+});
+
+test('creating a parallel queue does not change one that was created since', async ({ ui, broker }) => {
+  await ui.open();
+  await ui.button('Create a queue').click();
+  await ui.dialog.getByLabel('In parallel').check();
+  await ui.dialog.getByLabel('Name').fill('fresh');
+  await refusedAfter(ui, 'Create', () => broker.configure('fresh'), 'has changed');
+  expect((await broker.options('fresh')).delivery).toBeUndefined();
 });
 
 test('a rewind does not undo another one, or bring back a deleted group', async ({ ui, broker }) => {

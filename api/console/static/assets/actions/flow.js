@@ -7,12 +7,15 @@ import { h } from '../lib/dom.js';
 import { count, groupName, plural } from '../lib/format.js';
 import { PAUSE_LENGTHS, simplePlan } from './group.js';
 
+/** @param {number} seconds */
+const period = (seconds) => (seconds === 1 ? 'a second' : `in ${count(seconds)} s`);
+
 /**
  * Returns "" if there are no limits.
  * @param {KeyLimits} limits
  */
 export const describeLimits = ({ rate, concurrency, weight, lifted = [] }) => [
-  rate && `${plural(rate.messages, 'message')} ${rate.perSeconds === 1 ? 'a second' : `in ${count(rate.perSeconds)} s`}, burst ${count(rate.burst)}`,
+  rate && `${plural(rate.messages, 'message')} ${period(rate.perSeconds)}, burst ${count(rate.burst)}`,
   concurrency && `concurrency ${count(concurrency)}`,
   ...lifted.map((limit) => `unlimited ${limit}`),
   weight && `weight ${count(weight)}`,
@@ -98,27 +101,50 @@ export const removePolicy = (at, flow) => openAction({
     'The flow policy is removed.'),
 });
 
+/** @typedef {{key: string, request: Call, done: string}} OverrideSave */
+
 /**
  * Returns the plan of an override for a group that has no policy, which it needs.
  * @param {GroupOnQueue} at
  * @param {Flow} flow
- * @param {string} key
- * @param {Call} save
- * @param {string} done
+ * @param {OverrideSave} save
  */
-function withFirstPolicy(at, flow, key, save, done) {
-  const calls = [basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at, {})), basedOn({}, save)];
+function planWithFirstPolicy(at, flow, { key, request, done }) {
+  const policy = basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at, {}));
+  const override = basedOn({}, request);
   return {
-    effect: 'The group has no flow policy, so this also sets one without limits, under which each partition is a key and the keys take turns. ' +
-      `These limits apply to the partition “${key}”. For a customer with several partitions, set a policy with a key separator first.`,
-    calls,
+    effect: 'The group has no flow policy, so this also sets one without limits, under which each partition is a key ' +
+      `and the keys take turns. These limits apply to the partition “${key}”. ` +
+      'For a customer with several partitions, set a policy with a key separator first.',
+    calls: request.body === '{}' ? [] : [policy, override],
     async run() {
-      await send(calls[0]);
-      await send(calls[1]).catch((error) => {
+      await send(policy);
+      await send(override).catch((error) => {
         throw new PartialFailure(`The policy is set, but saving the override has failed: ${error.message}`, null);
       });
       return done;
     },
+  };
+}
+
+/**
+ * Returns the plan of an override, which depends on the one that the key has now.
+ * @param {GroupOnQueue} at
+ * @param {FlowKey | undefined} listed the key as the form shows it
+ * @param {OverrideSave} save
+ */
+async function planOverride(at, listed, { key, request, done }) {
+  const seen = await get('/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key });
+  const present = describeLimits(seen.override ?? {});
+  if (listed && present !== describeLimits(listed.override ?? {})) {
+    throw new Error('The override has changed. Close this dialog to see the present one');
+  }
+  const effect = present
+    ? `This replaces the override that “${key}” has: ${present}. With all fields empty, it has none.`
+    : `“${key}” has no override yet.`;
+  return {
+    ...simplePlan(`${effect} The limits of the whole group still apply.`, basedOn(seen, request), done),
+    danger: !listed && present !== '',
   };
 }
 
@@ -139,22 +165,15 @@ export function overrideKey(at, flow, listed) {
         checkbox('liftConcurrency', 'No limit of concurrency for this key', override.lifted?.includes('concurrency'))),
     ],
     confirm: 'Save',
-    async plan(values) {
+    plan(values) {
       const key = listed?.key ?? values.key;
       if (!listed && !key) return { calls: [], run: async () => '' };
       const { concurrency, rate, weight } = limitsOf(values, '');
       if ((values.liftRate && rate) || (values.liftConcurrency && concurrency)) throw new Error('Set a limit or lift it, but not both');
-      const save = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
+      const request = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
         { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight });
-      const done = `The limits of “${key}” are saved.`;
-      if (flow.leased === undefined) return withFirstPolicy(at, flow, key, save, done);
-      const seen = await get('/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key });
-      const present = describeLimits(seen.override ?? {});
-      if (listed && present !== describeLimits(override)) throw new Error('The override has changed. Close this dialog to see the present one');
-      return simplePlan(
-        (present ? `This replaces the override that “${key}” has: ${present}. With all fields empty, it has none. ` : `“${key}” has no override yet. `) +
-          'The limits of the whole group still apply.',
-        basedOn(seen, save), done);
+      const save = { key, request, done: `The limits of “${key}” are saved.` };
+      return flow.leased === undefined ? planWithFirstPolicy(at, flow, save) : planOverride(at, listed, save);
     },
   });
 }

@@ -2,7 +2,7 @@
 
 import { openAction } from '../components/dialog.js';
 import { checkbox, editor, field, input, nameInput, radios } from '../components/form.js';
-import { call, get, send } from '../lib/api.js';
+import { basedOn, call, get, send } from '../lib/api.js';
 import { bytes, plural } from '../lib/format.js';
 import { compactJSON, withPayload } from '../lib/rawjson.js';
 import { href } from '../lib/route.js';
@@ -11,7 +11,8 @@ import { timersAndDelayed } from './timers.js';
 export const createQueue = () => openAction({
   title: 'Create a queue',
   fields: [
-    field('Name', nameInput('queue', { required: true }), 'A first push or pop creates a queue too. Create it here to set its options beforehand.'),
+    field('Name', nameInput('queue', { required: true }),
+      'A first push or pop creates a queue too. Create it here to set its options beforehand.'),
     radios('In order for each key, or in parallel?', 'parallel', [
       ['', 'In order: one worker at a time gets the messages of a partition'],
       ['yes', 'In parallel: jobs that need no order'],
@@ -24,7 +25,8 @@ export const createQueue = () => openAction({
     if (queue && parallel && (await send(call('post', '/api/v1/configure', {}, { ...body, dryRun: true }))).queueId !== null) {
       throw new Error(`The queue “${queue}” exists already. Change its options on its own page`);
     }
-    const request = call('post', '/api/v1/configure', {}, body);
+    const create = call('post', '/api/v1/configure', {}, body);
+    const request = parallel ? basedOn({}, create) : create;
     return {
       effect: parallel && 'Messages without a partition are shared among all workers. A job that fails is tried 10 more times, with growing delays.',
       calls: queue ? [request] : [],
@@ -42,8 +44,10 @@ export const pushMessage = (into = '') => openAction({
   title: 'Push a message',
   fields: [
     field('Queue', nameInput('queue', { value: into, required: true })),
-    field('Partition', nameInput('partition', { placeholder: 'Default' }), 'The messages of one partition are delivered in order.'),
-    field('Transaction id', nameInput('transactionId', { placeholder: 'Generated' }), 'A second push with the same id is a duplicate, and is not stored.'),
+    field('Partition', nameInput('partition', { placeholder: 'Default' }),
+      'The messages of one partition are delivered in order.'),
+    field('Transaction id', nameInput('transactionId', { placeholder: 'Generated' }),
+      'A second push with the same id is a duplicate, and is not stored.'),
     checkbox('replace', 'Replace the job with this id, or run after it if it has started'),
     field('Priority', input('priority', { type: 'number', min: 0, max: 9, placeholder: '0' }),
       '9 is the most urgent. It is ignored unless the queue has the option “Priorities”.'),

@@ -100,7 +100,7 @@ export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger,
     }
     submit.disabled = !current?.calls.length;
     show(curl, !submit.disabled && current && snippet(current.calls.map(curlOf).join('\n')));
-    if (entered && dialog.open) submit.click();
+    if (entered && dialog.open && !current?.danger) submit.click();
     entered = false;
   }
 
@@ -116,7 +116,8 @@ export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger,
     } catch (error) {
       const unsure = error instanceof APIError && (error.unreachable || error.timedOut) && ' The change may or may not have been made.';
       const text = `${sentence(/** @type {Error} */ (error).message)}${unsure || ''}`;
-      const outdated = error instanceof APIError && error.outdated && h('p', {}, 'Your change was not made. Close this dialog to see the present state.');
+      const outdated = error instanceof APIError && error.outdated &&
+        h('p', {}, 'Your change was not made. Close this dialog to see the present state.');
       if (closed.signal.aborted) toast(text);
       show(effect, [banner('problem', text), outdated, error instanceof PartialFailure && error.results]);
       if (error instanceof PartialFailure || outdated) {

@@ -72,7 +72,7 @@ const tags = new WeakMap();
 /**
  * Makes a change depend on what a read or a dry run has returned. What does not exist has no tag.
  * @template Result
- * @param {object} seen a result of send
+ * @param {object} seen a result of send, or an empty object for what must not exist
  * @param {Call<Result>} request
  * @returns {Call<Result>}
  */

@@ -18,7 +18,8 @@ export function auditTab(page) {
   const source = new Source(page, (signal) => {
     const { action, queue, consumerGroup, partition, subject, from, to, after } = Object.fromEntries(page.params);
     const period = { from: from && isoTime(from), to: to && isoTime(to) };
-    return get('/api/v1/audit', { action, queue, consumerGroup: groupNamed(consumerGroup), partition, subject, ...period, after, limit: PAGE }, signal);
+    const filter = { action, queue, consumerGroup: groupNamed(consumerGroup), partition, subject, ...period };
+    return get('/api/v1/audit', { ...filter, after, limit: PAGE }, signal);
   }, 10);
   const nothing = () => (page.params.size > 0
     ? empty('No change matches')
@@ -57,7 +58,7 @@ function auditFilters(page, source) {
   // With its key, the form is left alone by a refresh.
   return new Source(page, async (signal) => (actions ??= await loadActions(signal))).extra((all) =>
     h('div', { class: 'live', 'data-key': 'filters' }, filters(page, source, [
-      { name: 'action', label: 'Action', choices: [['', 'Any action'], ...all.map((name) => /** @type {[string, string]} */ ([name, name]))] },
+      { name: 'action', label: 'Action', choices: ['', ...all].map((name) => [name, name || 'Any action']) },
       { name: 'queue', label: 'Queue', kind: 'name' },
       { name: 'consumerGroup', label: 'Group', kind: 'name' },
       { name: 'partition', label: 'Partition', kind: 'name' },

@@ -57,7 +57,11 @@ const keyTable = (at, flow, keys) => table('Keys', keys, [
   { title: 'Ready', style: 'number', help: 'Jobs and ordered partitions that wait', cell: (k) => count(k.ready) },
   { title: 'Leased', style: 'number wide', cell: (k) => count(k.leased) },
   { title: 'Tokens', style: 'number wide', help: 'Messages that its rate allows now', cell: (k) => (k.tokens === null ? NONE : count(k.tokens)) },
-  { title: 'Override', style: 'fill wide', cell: (k) => h('span', { class: 'line' }, describeLimits(k.override ?? {}) || NONE) },
+  {
+    title: 'Override',
+    style: 'fill wide',
+    cell: (k) => h('span', { class: 'line' }, describeLimits(k.override ?? {}) || NONE),
+  },
   may('work') && {
     title: actionsTitle(),
     style: 'actions',

@@ -23,7 +23,7 @@ import { Source } from '../lib/source.js';
  */
 /** @typedef {{title: string, options: Option[]}} Section */
 /** @typedef {string | number | boolean} Value */
-/** @typedef {Record<string, Value | undefined>} Stored the broker leaves out its own options while they are at their defaults */
+/** @typedef {Record<string, Value | undefined>} Stored the broker's own options are absent at their defaults */
 /** @typedef {{option: Option, from: Value, to: Value}} Change */
 /** @typedef {{changes: Change[]}} Draft the unsaved changes, which outlast the form */
 
@@ -39,7 +39,8 @@ export function optionsTab(page, queue) {
   let sections;
   const source = new Source(page, async (signal) => {
     sections ??= await loadSections(signal);
-    const { id, options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal).catch(explainMissing(queue, signal));
+    const { id, options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 }, signal)
+      .catch(explainMissing(queue, signal));
     const draft = drafts.get(id) ?? { changes: [] };
     drafts.set(id, draft);
     return { sections, options, draft };
@@ -72,7 +73,8 @@ async function loadSections(signal) {
  * @param {Stored} stored
  * @param {Option} option
  */
-const valueIn = (stored, { name, words, toggle, unit }) => stored[name] ?? words?.[0] ?? (toggle ? false : unit ? 0 : '');
+const valueIn = (stored, { name, words, toggle, unit }) =>
+  stored[name] ?? words?.[0] ?? (toggle ? false : unit ? 0 : '');
 
 /**
  * @param {string} queue
@@ -106,7 +108,8 @@ function optionsForm(queue, sections, stored, draft) {
 
   const form = h('form', { class: 'stack', 'data-key': JSON.stringify(stored), oninput, onsubmit },
     h('fieldset', { class: 'option-sections', disabled: !may('work') },
-      sections.map(({ title, options }) => card(title, null, options.map((option) => optionRow(option, valueIn(stored, option)))))),
+      sections.map(({ title, options }) => card(title, null,
+        options.map((option) => optionRow(option, valueIn(stored, option)))))),
     saveBar);
   for (const { option, to } of draft.changes) Object.assign(controlOf(form, option), option.toggle ? { checked: to } : { value: to });
   oninput();
