@@ -103,6 +103,19 @@ func TestConditionalPoliciesAndOverridesSpareNewerOnes(t *testing.T) {
 	})
 }
 
+func TestAConditionalFilterSparesANewerOne(t *testing.T) {
+	withSaver(t, func(s saver) {
+		const group = "/api/v1/consumer-groups/f"
+		const read, replace = group + "/queues/q/filter", group + "/subscription"
+		s.ok("GET", "/api/v1/pop/queue/q?consumerGroup=f&subscriptionMode=all&where=data%3D1", "")
+		seen := s.seen("GET", read, "")
+		s.do(200, "POST", replace, `{"queue":"q","where":"data = 2"}`, seen)
+		s.do(412, "POST", replace, `{"queue":"q","where":"data = 3"}`, seen, "has changed")
+		s.ok("GET", read, "", `{"where":"data = 2"}`)
+		s.ok("GET", savedGroup+"/filter", "", `{}`)
+	})
+}
+
 func TestOneOfManyConfiguresWithTheSameTagWins(t *testing.T) {
 	h := served(t)
 	h.ask(200, "POST", "/api/v1/configure", `{"queue":"q"}`)

@@ -229,6 +229,9 @@ var routeCases = map[string]routeCase{
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue/flow": {
 		level: "RW", scope: refusesOther, doc: operation{id: "deleteFlow"},
 	},
+	"GET /api/v1/consumer-groups/:group/queues/:queue/filter": {
+		level: "RO", scope: refusesOther, doc: operation{id: "getFilter"},
+	},
 	"GET /api/v1/consumer-groups/:group/queues/:queue/flow/keys": {
 		level: "RO", scope: refusesOther, doc: operation{id: "listFlowKeys"},
 	},

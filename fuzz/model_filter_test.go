@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
@@ -101,7 +102,8 @@ type setFilterOp struct {
 }
 
 func (o setFilterOp) run(h *harness) error {
-	err := h.b.Admin.SetFilter(h.ctx, state.DefaultTenant, o.Queue, o.Group, filters[o.Where].text)
+	target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: o.Queue, Group: o.Group}
+	err := h.b.Admin.SetFilter(h.ctx, target, filters[o.Where].text)
 	g := h.m.group(o.Queue, o.Group)
 	if g == nil || g.filter == 0 {
 		return wantRefusal("set filter", err, engine.CodeNotFound)

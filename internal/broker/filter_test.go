@@ -14,6 +14,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
@@ -188,7 +189,8 @@ func TestG4_AWaitingPopWithTheOldFilterIsRefusedAndPassesItsWakeUpOn(t *testing.
 	r.matching(1).want("")
 	stale := r.parkPoll(func(q *consume.PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
 	following := r.parkPoll(func(q *consume.PopRequest) { q.Group = "g" })
-	r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", "data prefix 'x'"))
+	target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}
+	r.must(r.b.Admin.SetFilter(t.Context(), target, "data prefix 'x'"))
 	r.push("x1")
 	_, _, err := r.b.Consumer.PollInBatch(new(consume.Batch), stale.poll)
 	r.wantCode(err, engine.CodeWhereMismatch)
@@ -308,7 +310,8 @@ func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
 	r := newRig(t)
 	r.push("a0", "a1", "a2", "a3")
 	r.matching(4).ack("a0=dlq a1=dlq a2=dlq a3=dlq")
-	r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", "data >= 'a2'"))
+	target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}
+	r.must(r.b.Admin.SetFilter(t.Context(), target, "data >= 'a2'"))
 	got, err := r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q"), Limit: 1}, DryRun: false, Producer: nil})
 	r.must(err)
 	assert.Equal(t, got, deadletter.ReplaySummary{Matched: 4, Replayed: 1, Failed: 2, Remaining: 3})
@@ -333,7 +336,8 @@ func TestG5_OnlyAMessageThatStillMatchesIsFiledAtTheDeliveryLimit(t *testing.T) 
 			r.push("a1", "a2")
 			r.matching(1).want("a1")
 			r.later(2 * state.Second)
-			r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", filter))
+			target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}
+			r.must(r.b.Admin.SetFilter(t.Context(), target, filter))
 			r.popAs("g", 1).want(delivered)
 			id, _, _ := strings.Cut(r.deadLetters(), ":")
 			assert.Equal(t, id, filed)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend/internal/inspect"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -41,7 +42,8 @@ func (s *sim) pushKinds(kinds ...int) simOutcome {
 
 func (s *sim) setFilter(text string) simOutcome {
 	return s.request("set a filter", func(ctx context.Context, b *simBroker) error {
-		return b.replica.Admin.SetFilter(ctx, state.DefaultTenant, simSorted, simFiltered, text)
+		target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: simSorted, Group: simFiltered}
+		return b.replica.Admin.SetFilter(ctx, target, text)
 	})
 }
 

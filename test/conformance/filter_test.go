@@ -118,6 +118,7 @@ func TestG4_TheSubscriptionRouteReplacesAFilter(t *testing.T) {
 	}
 	e.setFilter(e.g, e.q, quote(onlyY)+`,"subscriptionTimestamp":"2020-01-01"`).want(http.StatusBadRequest)
 	e.groupRow(e.g).is("where", onlyY)
+	e.get(groupPath(e.g, e.q)+"/filter").obj(http.StatusOK).is("where", onlyY)
 
 	e.setFilter(e.g, e.q, `[["data.v","prefix","n"]]`).obj(http.StatusOK).
 		is("success", true, "consumerGroup", e.g, "queueName", e.q, "where", "set")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -47,7 +48,8 @@ func (r *rig) filterStep(ctx context.Context, step int64) (err error) {
 		pop.Where = "transactionId prefix 'a' and headers.none !exists"
 		_, err = r.b.Consumer.Pop(ctx, pop)
 	case widenFilter:
-		err = r.b.Admin.SetFilter(ctx, state.DefaultTenant, filteredQueue, "g", "transactionId !prefix 'x'")
+		target := admin.FilterTarget{Tenant: state.DefaultTenant, Queue: filteredQueue, Group: "g"}
+		err = r.b.Admin.SetFilter(ctx, target, "transactionId !prefix 'x'")
 	case pushLast:
 		push("x5", "b6")
 	}

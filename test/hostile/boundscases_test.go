@@ -343,6 +343,7 @@ func (s *loadedBroker) adminCases() []boundsCase {
 		}, after: func() { s.must(200, "DELETE", "/api/v1/consumer-groups/filtered", "") }},
 		fixed("POST "+group+"/queues/{queue}/seek", "all partitions, by time", "w3 wide", `{"timestamp":"`+s.between+`"}`, fmt.Sprintf(`"partitionsUpdated":%d,`, s.wide), 1),
 		fixed("POST "+group+"/queues/{queue}/partitions/{partition}/seek", "new group", "sought wide 0", `{}`, `"updated":true`, 1),
+		fixed("GET "+group+"/queues/{queue}/filter", "", "w3 wide", "", `{}`, 1),
 		fixed("POST "+group+"/queues/{queue}/pause", "", "w3 wide", `{}`, `"paused":true`, 1),
 		fixed("POST "+group+"/queues/{queue}/resume", "all partitions", "w3 wide", "", `"paused":false`, 1),
 		fixed("PUT "+group+"/queues/{queue}/flow", "all partitions", "w3 wide", `{"perKey":{"concurrency":1}}`, `"concurrency":1`, 1),

@@ -139,6 +139,21 @@ test('creating a parallel queue does not change one that was created since', asy
   expect((await broker.options('fresh')).delivery).toBeUndefined();
 });
 
+test('a filter does not replace one that the user has not seen', async ({ ui, broker }) => {
+  const filter = (where) => broker.post('consumer-groups/picky/subscription', { queue: 'mail', where });
+  await broker.consume('mail', 'picky', { where: 'data.n = 1' });
+  await ui.open('queues/mail/groups/picky');
+  await ui.button('Change the filter').click();
+  await refusedAfter(ui, 'Change the filter', () => filter('data.n = 2'), 'has changed');
+  await expect(ui.card('Filter')).toContainText('data.n = 2');
+
+  await ui.button('Change the filter').click();
+  await filter('data.n = 3');
+  await ui.dialog.getByRole('textbox').fill('data.n = 4');
+  await expect(ui.dialog).toContainText('The filter has changed');
+  await expect(ui.button('Change the filter', ui.dialog)).toBeDisabled();
+});
+
 test('a rewind does not undo another one, or bring back a deleted group', async ({ ui, broker }) => {
   const rewind = ui.button('Rewind', ui.main.locator('.page-head'));
   await ui.open(MAILER);

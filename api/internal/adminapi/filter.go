@@ -8,6 +8,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/engine"
+	"queend/internal/queue/admin"
 )
 
 // filterText is a filter in a body: a string in either form, or the list form itself. The broker parses it.
@@ -25,6 +26,21 @@ type NoFilterToReplace struct {
 	Code    string `json:"code"`
 }
 
+// shownFilter is empty if the group has no filter.
+type shownFilter struct {
+	Where string `json:"where,omitempty"`
+}
+
+var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/filter", httpx.ReadOnly, httpx.ByPath,
+	httpx.Answer("subscription", getFilter), httpx.Strict)
+
+func getFilter(ctx context.Context, r *httpx.Request) (*shownFilter, error) {
+	at := admin.FilterTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), If: new(admin.Condition)}
+	text, err := r.Broker.Admin.Filter(ctx, at)
+	showTag(r, at.If)
+	return &shownFilter{Where: text}, err
+}
+
 // setFilter serves the form of the subscription route that replaces a filter (G4).
 func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*subscriptionSet, error) {
 	switch {
@@ -40,7 +56,8 @@ func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*
 	}
 	group := groupParam(r)
 	r.AuditDetails = map[string]any{"where": httpx.ShortDetail(string(body.Where))}
-	err := r.Broker.Admin.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))
+	at := admin.FilterTarget{Tenant: r.Tenant, Queue: *body.Queue, Group: group, If: conditionOf(r)}
+	err := r.Broker.Admin.SetFilter(ctx, at, string(body.Where))
 	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Code == engine.CodeNotFound {
 		r.Code = string(refusal.Code)
 		return nil, r.Fail(fasthttp.StatusNotFound, NoFilterToReplace{Error: refusal.Text, Code: r.Code})

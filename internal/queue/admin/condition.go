@@ -56,6 +56,14 @@ func (c *Condition) checkGroup(g *state.Group) error {
 	return c.check("the group", tagOf(g.Queue.UUID, g.ID, g.Created, g.Popped, delivery.Of(g).SoughtAt))
 }
 
+// checkFilter tests the filter of a group.
+func (c *Condition) checkFilter(g *state.Group) error {
+	if g.Filter == nil {
+		return c.check("the filter", "")
+	}
+	return c.check("the filter", tagOf(g.Queue.UUID, g.ID, g.Created, g.Filter.Canonical()))
+}
+
 // checkFlow tests the policy of a group. Having none has a tag too, so that a first policy is not left behind for
 // a group that was deleted meanwhile.
 func (c *Condition) checkFlow(q *state.Queue, group string) error {
