@@ -96,7 +96,7 @@ func TestFL12_ASeparatorThatWouldFreeKeysIsRefused(t *testing.T) {
 	e.post(e.path+"/keys/b-1/pause", "").want(http.StatusOK)
 	refused(`{"keySeparator":"-"}`, `"a-1", "b-1"`)
 	e.fill("b-1", 2)
-	e.limited("/api/v1/pop/queue/" + e.q + "?" + all(e.g))
+	e.limited(popPath(e.q, all(e.g)))
 	refused(`{}`, `"b-1"`)
 	e.put("", `{"keySeparator":"/","concurrency":5}`)
 	e.post(e.path+"/keys/b-1/resume", "").want(http.StatusOK)
