@@ -23,7 +23,7 @@ var entities = map[string][]string{
 	"Group":       {"Local"},
 	"Label":       {"Local"},
 	"Flow":        {"Local"},
-	"DeadLetter":  nil,
+	"DeadLetter":  {"Signature"},
 	"ObjectTable": nil,
 	"Partition":   {"AwaitsFlush", "RetentionDue", "RetentionBlocked", "RetentionAt", "Oldest"},
 	"Tail":        nil,
