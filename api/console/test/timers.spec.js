@@ -86,9 +86,9 @@ for (const delivery of ['ordered', 'parallel']) {
     await expect(firing).toContainText('It has not fired');
     await ui.button('Fire now').click();
     await ui.confirm('Fire now');
-    await expect(firing).toContainText('Pending');
+    await expect(firing).toContainText('Waiting');
     await broker.consume('reports', 'writer');
-    await expect(firing).not.toContainText('Pending');
+    await expect(firing).not.toContainText('Waiting');
     await firing.getByRole('link').click();
     await expect(ui.main.getByRole('heading', { level: 1 })).toContainText('it\'s "d"@now-');
   });
@@ -100,7 +100,7 @@ test('a queue that has only timers says so, and leads to them', async ({ ui, bro
   await ui.open('queues/never');
   await expect(ui.main).toContainText('Not found');
   const ONLY = 'This queue has only timers';
-  const tabs = { '/jobs': 'daily', '/partitions': ONLY, '/tail': 'Waiting for messages', '/options': ONLY, '': ONLY };
+  const tabs = { '/jobs': 'Scheduled 1', '/partitions': ONLY, '/tail': 'The next push', '/options': ONLY, '': ONLY };
   for (const [tab, text] of Object.entries(tabs)) {
     await ui.open(`queues/later${tab}`);
     await expect(ui.main).toContainText(text);
