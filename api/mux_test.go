@@ -196,8 +196,9 @@ func TestAnUpgradeNeedsItsHeadersAndHTTP11(t *testing.T) {
 var needsPlainRequest = regexp.MustCompile(
 	`^/api/v1/(mux|raft/.*|status/buffers|analytics/system-metrics)$|^/(status|metrics/prometheus|internal/.*)$`)
 
-// generated matches the ids and the microseconds that differ between two brokers with the same history.
-var generated = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w+:|\.\d{6}Z`)
+// generated matches the ids, tags and microseconds that differ between two brokers with the same history.
+var generated = regexp.MustCompile(
+	`\w{8}(-\w{4}){3}-\w{12}|"(requestId|txnHash)":"[^"]*"|"e:\w+:|\.\d{6}Z|Etag:\["\w{24}"\]`)
 
 // resultOf returns the parts of a response that a call shares with a plain request.
 func resultOf(r response) string {
