@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -109,8 +110,9 @@ func TestWF5_NoJobEscapesAnErasureBySuspending(t *testing.T) {
 	for first := range workers {
 		all.Go(func() {
 			for i := first; i < jobs; i += workers {
-				// The erasure makes some of these fail.
-				_, _ = r.b.Jobs.Suspend(r.Context(), held[i], job.Suspension{Events: new(int64(0))})
+				_, err := r.b.Jobs.Suspend(r.Context(), held[i], job.Suspension{Events: new(int64(0))})
+				_, isRefused := errors.AsType[*engine.Refusal](err)
+				assert.Check(t, err == nil || isRefused, "%v", err)
 				begun <- struct{}{}
 			}
 		})

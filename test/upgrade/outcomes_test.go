@@ -36,7 +36,8 @@ func (c *client) wantJobs(want string) {
 			Result, Progress json.RawMessage
 		}
 		c.must("GET /api/v1/jobs/"+followed+"/"+id, nil, &job)
-		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s=%s:%s%s", id, job.State, job.Result, job.Progress), ":"))
+		values := string(job.Result) + string(job.Progress)
+		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s=%s:%s", id, job.State, values), ":"))
 	}
 	assert.Equal(c.t, strings.Join(got, " "), want)
 }

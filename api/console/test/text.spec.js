@@ -47,7 +47,7 @@ test.describe('with markup and the syntax of URLs in every field', () => {
     await ui.open('dead-letters');
     await ui.link(queue).click();
     await ui.card('By error').getByRole('link').click();
-    await expect(ui.card('By error').getByRole('link')).toContainText(error.replace('%2F', '%#'));
+    await expect(ui.card('By error').locator('[aria-current]')).toContainText(error.replace('%2F', '%#'));
     await page.getByLabel('Error contains').fill(error);
     await page.waitForURL(/errorContains/);
     await page.reload();
