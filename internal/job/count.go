@@ -104,7 +104,11 @@ func (r *reader) countFinished(g *state.Group, counts *Counts) error {
 	if err != nil {
 		return err
 	}
-	add(letters{}, Failed, failed)
+	if failed > maxVerified && r.filesExpired(g) {
+		err = r.sampleLetters(failed, counts)
+	} else {
+		add(letters{}, Failed, failed)
+	}
 	r.svc.engine.Locked(func() {
 		for _, from := range [...]outcomePartition{
 			{kind: outcome.Completed}, {kind: outcome.Dropped}, {kind: outcome.Expired}, {kind: outcome.Cancelled},
@@ -125,6 +129,30 @@ func (r *reader) countFinished(g *state.Group, counts *Counts) error {
 		}))
 		counts.Partial = counts.Partial || !l.atEnd()
 	}
+	return err
+}
+
+func (r *reader) filesExpired(g *state.Group) (files bool) {
+	r.svc.engine.Locked(func() { files = g.Queue.Options.FileExpired })
+	return files
+}
+
+// sampleLetters counts the failed jobs among dead letters of which any number may have expired. If there are more than
+// a page examines, it takes the newest to stand for all.
+func (r *reader) sampleLetters(total int64, counts *Counts) error {
+	const leftOut = maxExamined - MaxIDs
+	l := &lister{reader: r, sources: []source{letters{}}, at: place{offset: unbegun}, examined: leftOut}
+	var failed int64
+	err := l.run(math.MaxInt, func(v *status) (bool, error) {
+		if v.State == Failed {
+			failed++
+		}
+		return false, nil
+	})
+	if !l.atEnd() {
+		failed, counts.Partial = failed*total/int64(max(l.examined-leftOut, 1)), true
+	}
+	counts.Jobs[Failed] += failed
 	return err
 }
 

@@ -145,6 +145,19 @@ function idForm(queue) {
   return form;
 }
 
+/** The broker checks this many jobs in each of these states, and estimates a larger count (J9). */
+const [VERIFIED, ESTIMATED] = [256, ['failed', 'expired', 'cancelled']];
+
+/**
+ * Returns the words that go before a count if the counts are partial.
+ * @param {string} state
+ * @param {number} n
+ */
+function doubtOf(state, n) {
+  if (SAMPLED.includes(state)) return 'at least ';
+  return ESTIMATED.includes(state) && n > VERIFIED ? 'about ' : '';
+}
+
 /**
  * @param {Page} page
  * @param {string} queue
@@ -158,10 +171,10 @@ function stateTabs({ params }, queue, { counts = {}, countsPartial }) {
   return h('nav', { class: 'tabs job-states', 'aria-label': 'States' }, shown.map((state) => {
     const [label, tone, title] = JOB_STATES[state];
     const n = counts[state] ?? 0;
-    const atLeast = countsPartial && SAMPLED.includes(state) ? 'at least ' : '';
+    const doubt = countsPartial ? doubtOf(state, n) : '';
     const props = { href: jobsHref(queue, { state, group: params.get('group') }), title, 'data-id': state };
     return h('a', { ...props, 'aria-current': state === current && 'page' },
-      label, ' ', h('span', { class: `badge tally ${n > 0 ? tone : 'none'}` }, atLeast + count(n)));
+      label, ' ', h('span', { class: `badge tally ${n > 0 ? tone : 'none'}` }, doubt + count(n)));
   }));
 }
 
