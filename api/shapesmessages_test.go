@@ -20,6 +20,7 @@ type storedMessage struct {
 	Offset      int64      `json:"offset"`
 	Data        anything   `json:"data"`
 	Payload     anything   `json:"payload"`
+	ReplayedAs  string     `json:"replayedAs,omitempty"`
 	Headers     object     `json:"headers,omitempty"`
 	OriginalID  string     `json:"originalId,omitempty"`
 	OriginalTxn string     `json:"originalTransactionId,omitempty"`
@@ -69,6 +70,7 @@ type messageGroup struct {
 	Attempts  int64     `json:"attempts,omitempty"`
 	Retries   *int64    `json:"retryCount,omitempty"`
 	LastError string    `json:"lastError,omitempty"`
+	Replay    string    `json:"replayedAs,omitempty"`
 	Letter    queend.ID `json:"deadLetterId,omitzero"`
 	Lease     *moment   `json:"leaseExpiresAt"`
 }

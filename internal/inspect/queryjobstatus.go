@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -45,8 +46,19 @@ func (m *Message) isFromCursors() bool {
 	return m.Status == StatusCompleted || m.Status == StatusPending
 }
 
+// ReplayIn returns the transaction id under which the job of a message has gone on after a replay, or "".
+func (m *Message) ReplayIn(j *job.Job) string {
+	if j == nil || bytes.Equal(j.Current.ID, m.TxnID) {
+		return ""
+	}
+	return string(j.Current.ID)
+}
+
 // correct gives a message the status of its jobs. As in statusOf, queue mode decides if it reads the queue.
 func (m *Message) correct(jobs []job.Job) {
+	for i := range jobs {
+		m.ReplayedAs = cmp.Or(m.ReplayedAs, m.ReplayIn(&jobs[i]))
+	}
 	rank := len(statusOrder)
 	for i := range jobs {
 		status, isQueueMode := statusOfJob(&jobs[i]), jobs[i].Group == state.QueueMode

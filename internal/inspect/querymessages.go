@@ -36,6 +36,7 @@ type Message struct {
 	Namespace, Task string
 	Status          MessageStatus
 	QueueStatus     MessageStatus // for the default group; "" if that has not popped
+	ReplayedAs      string        // the transaction id of the last replay of its dead letter, or ""
 	ConsumedBy      int           // named groups whose position is past the message
 	TotalGroups     int           // named groups that read the queue
 	LeaseExpires    *int64        // microseconds; nil without a live lease on it

@@ -83,8 +83,15 @@ func appendMessage(dst []byte, clock broker.Clock, m *inspect.Message) []byte {
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
-	dst = httpx.AppendHeaders(dst, m.Headers)
+	dst = httpx.AppendHeaders(appendReplay(dst, m.ReplayedAs), m.Headers)
 	return httpx.AppendOptions(dst, &m.Message, clock.CreatedAt(m.PartitionUUID, m.Time))
+}
+
+func appendReplay(dst []byte, txn string) []byte {
+	if txn == "" {
+		return dst
+	}
+	return httpx.AppendText(dst, "replayedAs", txn)
 }
 
 // appendListed writes a message of the listing.
@@ -138,7 +145,7 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *inspect.MessageDetai
 		dst = httpx.AppendText(dst, "group", g.Group)
 		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
 		dst = httpx.AppendText(dst, "status", string(g.Status))
-		dst = appendJobOfGroup(dst, g.Job)
+		dst = appendReplay(appendJobOfGroup(dst, g.Job), d.ReplayIn(g.Job))
 		if !g.DeadLetter.IsZero() {
 			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
 		}

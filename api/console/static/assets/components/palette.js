@@ -2,7 +2,7 @@
 
 import { get } from '../lib/api.js';
 import { h, show } from '../lib/dom.js';
-import { findJobs } from '../lib/findjob.js';
+import { byJob, findJobs } from '../lib/findjob.js';
 import { clip } from '../lib/format.js';
 import { href, jobHref, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
@@ -52,6 +52,9 @@ async function entriesFor(text) {
   ];
 }
 
+/** How many jobs with one id get an entry. */
+const LISTED = 6;
+
 /** In milliseconds: the pause in typing after which jobs are looked up, and how long that may take. */
 const [PAUSE, PATIENCE] = [250, 3000];
 
@@ -63,9 +66,18 @@ const [PAUSE, PATIENCE] = [250, 3000];
 async function jobEntries(id, signal) {
   await new Promise((resolve) => setTimeout(resolve, PAUSE));
   const patient = AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]);
-  // Without the jobs, the other entries still work.
-  const { jobs } = await findJobs(id, {}, patient).catch(() => ({ jobs: [] }));
-  return jobs.slice(0, 6).map((job) => [job.id, `${job.state} job in ${clip(job.queue, 24)}`, jobHref(job)]);
+  const search = href(['messages'], { text: id, by: 'transactionId' });
+  const found = await findJobs(id, {}, patient).catch(() => undefined);
+  if (!found) return [[id, 'the search for jobs has failed; try again', search]];
+  const jobs = byJob(found.jobs);
+  /** @type {Entry[]} */
+  const entries = jobs.slice(0, LISTED).map((views) => {
+    const states = [...new Set(views.map((job) => job.state))];
+    const [first] = views;
+    return [id, `${states.join(' and ')} job in ${clip(first.queue, 24)}`, states.length > 1 ? search : jobHref(first)];
+  });
+  if (found.partial || jobs.length > LISTED) entries.push([id, 'there may be more jobs', search]);
+  return entries;
 }
 
 export function openPalette() {

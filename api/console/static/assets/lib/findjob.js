@@ -13,22 +13,21 @@ import { keyOf } from './jobs.js';
 const isTelling = ({ state }) => state !== 'done' && state !== 'skipped';
 
 /**
- * Returns each job once, as the first group sees it that knows the most.
+ * Returns the jobs with an id, once for each group.
  * @param {string} id
  * @param {Scope} scope
  * @param {AbortSignal} signal
  * @returns {Promise<Found>}
  */
-export async function findJobs(id, { queue, partition, group }, signal) {
+export async function findJobs(id, scope, signal) {
   const { jobs, partial = false } = await get('/api/v1/jobs', { id }, signal);
-  /** @type {Map<string, Job>} */
-  const best = new Map();
-  for (const job of jobs) {
-    if (job.queue !== (queue || job.queue) || job.partition !== (partition || job.partition)) continue;
-    if (job.group !== (group || job.group)) continue;
-    const key = JSON.stringify([job.queue, keyOf(job)]);
-    const other = best.get(key);
-    if (!other || (isTelling(job) && !isTelling(other))) best.set(key, job);
-  }
-  return { jobs: [...best.values()], partial };
+  const names = /** @type {const} */ (['queue', 'partition', 'group']);
+  return { jobs: jobs.filter((job) => names.every((name) => !scope[name] || scope[name] === job[name])), partial };
 }
+
+/**
+ * Returns each job once, as the groups see it that know the most.
+ * @param {Job[]} jobs
+ */
+export const byJob = (jobs) => [...Map.groupBy(jobs, (job) => JSON.stringify([job.queue, keyOf(job)])).values()]
+  .map((views) => (views.some(isTelling) ? views.filter(isTelling) : views));

@@ -5,9 +5,11 @@ import { groupChooser, JOB_STATES, jobBadge, progressView } from '../components/
 import { banner, button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
+import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, count, dateTime, duration, groupName, relative, upcoming } from '../lib/format.js';
 import { groupsOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
+import { compactJSON } from '../lib/rawjson.js';
 import { groupHref, href, jobsHref, messageHref, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { refreshAll, Source } from '../lib/source.js';
@@ -22,13 +24,17 @@ export function jobView(page, queue, id) {
   const wanted = [{ id, partition: page.params.get('partition') || undefined }];
   /** The job when its payload was read. That may be large, so a poll leaves it out. @type {Job | undefined} */
   let full;
+  /** @type {unknown} */
+  let uncorrected;
   const source = new Source(page, async (signal) => {
     const { groups, group } = await groupsOf(page, queue, signal);
     let job = full && (await lookUp({ queue, group, history: true }, wanted, signal))[0];
     if (!job || !full || payloadKeyOf(job) !== payloadKeyOf(full) || !full.state) {
-      job = full = (await lookUp({ queue, group, history: true, payload: true }, wanted, signal))[0];
+      [job] = await lookUp({ queue, group, history: true, payload: true }, wanted, signal);
+      uncorrected = await uncorrectedPayload(job, signal);
+      full = job;
     }
-    return { groups, group, job: { ...job, payload: full.payload } };
+    return { groups, group, job: { ...job, payload: full.payload, uncorrected } };
   }, 2);
   const steps = stepsOf(page, async (signal) => {
     const { group } = await groupsOf(page, queue, signal);
@@ -56,6 +62,21 @@ export function jobView(page, queue, id) {
 }
 
 /**
+ * Returns the payload with which a job was pushed, if a replay has changed that and the first message is retained.
+ * @param {Job} job
+ * @param {AbortSignal} signal
+ */
+async function uncorrectedPayload({ queue, id, message, payload }, signal) {
+  if (!message || message.transactionId === id || payload === undefined) return undefined;
+  // The page is of use without it, as when it is in a bucket that fails.
+  const { messages } = await get('/api/v1/messages', { queue, partition: message.partition, transactionId: id }, signal)
+    .catch(() => ({ messages: [] }));
+  signal.throwIfAborted();
+  const first = messages.find(({ replayedAs }) => replayedAs === message.transactionId)?.payload;
+  return first !== undefined && compactJSON(String(first)) !== compactJSON(String(payload)) ? first : undefined;
+}
+
+/**
  * @param {Job} job
  * @param {string[]} groups
  */
@@ -64,7 +85,7 @@ const body = (job, groups) => [
     'The job is cancelled unless its worker completes it. The worker learns that from its next report or renewal.')),
   h('div', { class: 'columns top' },
     // Each card has a place of its own, so that one that appears does not make the others lose their scroll position.
-    h('div', { class: 'stack' }, [progressCard, errorCard, resultCard, historyCard, payloadCard]
+    h('div', { class: 'stack' }, [progressCard, errorCard, resultCard, historyCard, payloadCard, uncorrectedCard]
       .map((cardOf) => h('div', { class: 'live' }, cardOf(job)))),
     card('Job', null, details(job, groups))),
 ];
@@ -101,8 +122,12 @@ function attemptView({ attempt, outcome, startedAt, endedAt, worker, error, log 
     error && errorText(error));
 }
 
-/** @param {Job} job */
-const payloadCard = (job) => card('Payload', null,
+/** @param {Job & {uncorrected?: unknown}} job */
+const uncorrectedCard = ({ id, uncorrected }) => uncorrected !== undefined
+  && card('Payload before the correction', null, payloadView(uncorrected, id, 'Payload before the correction'));
+
+/** @param {Job & {uncorrected?: unknown}} job */
+const payloadCard = (job) => card(job.uncorrected === undefined ? 'Payload' : 'Corrected payload', null,
   job.payload === undefined ? empty('The payload is no longer stored') : payloadView(job.payload, payloadKeyOf(job)));
 
 /**

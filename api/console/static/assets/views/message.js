@@ -1,6 +1,6 @@
 // One message, with its payload, headers, state in each group and traces.
 
-import { badge } from '../components/badge.js';
+import { messageStatus } from '../components/messagetable.js';
 import { card, code, errorText, facts, link, note, pageHead, when } from '../components/page.js';
 import { payloadLine, payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
@@ -24,7 +24,7 @@ export function messageView(page, pid, txn) {
   const source = new Source(page, (signal) => get('/api/v1/messages/{pid}/{txn}', { pid, txn, offset: page.params.get('offset') }, signal), 5);
   const traces = new Source(page, (signal) => get('/api/v1/traces/{pid}/{txn}', { pid, txn, limit: TRACES }, signal), 5);
   return [
-    pageHead({ title: clip(txn, 100), trail: [['Messages', href(['messages'])]], beside: source.extra((m) => badge(m.status)) }),
+    pageHead({ title: clip(txn, 100), trail: [['Messages', href(['messages'])]], beside: source.extra(messageStatus) }),
     source.view((m) => h('div', { class: 'columns top' },
       card('Payload', m.isEncrypted && note('Encrypted on disk'), payloadView(m.payload, m.id)),
       h('div', { class: 'stack' }, card('Message', null, details(m)), groupsCard(m), headersCard(m)))),
@@ -63,8 +63,10 @@ const groupsCard = ({ queue, partition, transactionId: id, consumerGroups }) => 
     { title: 'Group', style: 'name', cell: ({ name }) => link(groupHref({ queue, group: name }), groupName(name)) },
     {
       title: 'Status',
-      cell: ({ name, status, jobState }) => h('span', { class: 'row' },
-        badge(status === 'completed' && jobState === 'skipped' ? jobState : status),
+      cell: ({ name, status, jobState, replayedAs }) => h('span', { class: 'row' },
+        messageStatus({
+          queue, replayedAs, status: status === 'completed' && jobState === 'skipped' ? jobState : status,
+        }),
         status === 'dead_letter' && link(href(['dead-letters'], { queue, partition, consumerGroup: name }), 'Replay or delete it')),
     },
     consumerGroups.length > 1

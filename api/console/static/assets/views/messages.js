@@ -32,6 +32,7 @@ const KINDS = [
 export function messagesView(page) {
   const progress = note('');
   progress.setAttribute('role', 'status');
+  let hasJob = false;
 
   const source = new Source(page, async (signal) => {
     const { text, by, queue, partition, consumerGroup, status, after } = Object.fromEntries(page.params);
@@ -54,9 +55,13 @@ export function messagesView(page) {
   });
 
   const jobs = new Source(page, async (signal) => {
+    hasJob = false;
     const { text, by, queue, partition, consumerGroup } = Object.fromEntries(page.params);
     if (by !== 'transactionId' || !text) return null;
-    return findJobs(text, { queue, partition, group: groupNamed(consumerGroup) }, signal);
+    const found = await findJobs(text, { queue, partition, group: groupNamed(consumerGroup) }, signal);
+    hasJob = found.jobs.length > 0;
+    source.redraw();
+    return found;
   });
 
   /** @param {Params} changes */
@@ -69,17 +74,29 @@ export function messagesView(page) {
   return [
     pageHead({ title: 'Messages', beside: note('Searching consumes nothing.') }),
     searchForm(page.params, (values) => search({ ...values, after: null })),
-    jobs.extra((found) => found && jobsCard(found)),
+    jobs.view((found) => found && jobsCard(found)),
     card('Results, the newest first', progress, source.view(({ messages, nextAfter, scanned, withQueue }) => [
       messages.length > 0 && messageTable(messages, withQueue),
       messages.length === 0 && (nextAfter
         ? empty('Nothing found so far', `None of ${plural(scanned, 'message')} matches, but there are older ones.`)
-        : empty(page.params.has('after') ? 'No older message matches' : 'No message matches', 'Letter case matters. Messages that retention has removed cannot be found.')),
+        : noMessages(page.params.has('after'), hasJob)),
       (nextAfter || page.params.has('after')) && h('div', { class: 'card-foot' },
         page.params.has('after') && button('Back to the newest', () => search({ after: null }), 'small'),
         nextAfter && button('Search older messages', () => search({ after: nextAfter }), 'small')),
     ])),
   ];
+}
+
+/**
+ * @param {boolean} isLaterPage
+ * @param {boolean} hasJob
+ */
+function noMessages(isLaterPage, hasJob) {
+  if (hasJob && !isLaterPage) {
+    return empty('The job has no such message', 'It has none while it is scheduled, or after retention.');
+  }
+  return empty(isLaterPage ? 'No older message matches' : 'No message matches',
+    'Letter case matters. Messages that retention has removed cannot be found.');
 }
 
 /**
@@ -92,7 +109,7 @@ const jobsCard = ({ jobs, partial }) => (jobs.length > 0 || partial) && card('Jo
     { title: 'Id', style: 'name', cell: jobLink },
     { title: 'Queue', style: 'name', cell: ({ queue }) => link(jobsHref(queue), queue) },
     { title: 'Partition', style: 'name wide', cell: (job) => job.partition },
-    { title: 'Group', style: 'name wide', cell: (job) => groupName(job.group) },
+    { title: 'Group', style: 'name', cell: (job) => groupName(job.group) },
     { title: 'State', cell: jobBadge },
   ]));
 
