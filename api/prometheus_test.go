@@ -67,6 +67,13 @@ func TestTheBrokersMetricsAreShown(t *testing.T) {
 	}
 }
 
+func TestAFullQueueNeedsAttentionInTheMetrics(t *testing.T) {
+	h := served(t)
+	h.ask(200, "POST", "/api/v1/configure", `{"queue":"q","options":{"maxMessages":2}}`)
+	h.push("q", "a", "b")
+	hasLine(t, h.scraped(), `queen_group_needs_attention{group="",queue="q",status="full"} 1`)
+}
+
 func TestMetricsCountKeysLocksTimersAndCycles(t *testing.T) {
 	h := served(t)
 	for range 2 {

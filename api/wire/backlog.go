@@ -31,14 +31,16 @@ type BacklogTotals struct {
 	Queues int `json:"queues"`
 	BacklogFigures
 	NeedAttention int `json:"needAttention"`
+	Unmeasured    int `json:"unmeasured,omitempty"` // queues whose status is not known yet
 }
 
 // QueueBacklog is the condition of a queue.
 type QueueBacklog struct {
 	Queue string `json:"queue"`
-	// Status is that of its worst group, or "no_group".
-	Status   string `json:"status" enum:"blocked no_worker paused behind no_group flowing idle"`
-	Retained int64  `json:"retained"`
+	// Status is that of its worst group, or without one "no_group" or "full".
+	Status string `json:"status" enum:"blocked no_worker paused full stalled behind started_late no_group flowing idle"`
+
+	Retained int64 `json:"retained"`
 	BacklogFigures
 	MeasuredAt        *Instant       `json:"measuredAt"`        // null if the broker has not measured it yet
 	Groups            []GroupBacklog `json:"groups"`            // the worst first
@@ -56,8 +58,9 @@ type QueueLoss struct {
 
 // GroupBacklog is the condition of a group on a queue.
 type GroupBacklog struct {
-	Group            string    `json:"consumerGroup"`
-	Status           string    `json:"status" enum:"blocked no_worker paused behind flowing idle"`
+	Group  string `json:"consumerGroup"`
+	Status string `json:"status" enum:"blocked no_worker paused full stalled behind started_late flowing idle"`
+
 	Lag              int64     `json:"lag"`
 	OldestAgeSeconds *int64    `json:"oldestAgeSeconds"`
 	Leased           int       `json:"leasedPartitions"`

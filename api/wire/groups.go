@@ -94,14 +94,18 @@ type JobCounts struct {
 
 // DiagnosisPage explains why the messages of a queue do or do not reach a group.
 type DiagnosisPage struct {
-	Queue            string    `json:"queue"`
-	Group            string    `json:"consumerGroup"`
-	Healthy          bool      `json:"healthy"` // no finding is a problem
-	Lag              int64     `json:"lag"`
-	OldestAgeSeconds *int64    `json:"oldestAgeSeconds"`
-	NeverConsumed    bool      `json:"neverConsumed"` // the group has not received a message yet
-	Jobs             JobCounts `json:"jobs,omitzero"`
-	Findings         []Finding `json:"findings"` // problems first
+	Queue            string `json:"queue"`
+	Group            string `json:"consumerGroup"`
+	Healthy          bool   `json:"healthy"` // no finding is a problem
+	Lag              int64  `json:"lag"`
+	OldestAgeSeconds *int64 `json:"oldestAgeSeconds"`
+	NeverConsumed    bool   `json:"neverConsumed"` // the group has not received a message yet
+
+	// Status is that of the group in the backlog report.
+	Status string `json:"status" enum:"blocked no_worker paused full stalled behind started_late flowing idle"`
+
+	Jobs     JobCounts `json:"jobs,omitzero"`
+	Findings []Finding `json:"findings"` // problems first
 }
 
 // Finding is one reason why messages do not move. The facts that do not apply are left out. The

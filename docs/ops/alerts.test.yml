@@ -361,6 +361,19 @@ tests:
             exp_annotations:
               summary: "The backlog of group g on queue abandoned is 40 and is not shrinking."
               action: queend why with the name of the queue shows the cause and the remedy.
+  - interval: 1m
+    input_series:
+      - {series: 'queen_group_needs_attention{instance="a", queue="q", group="g", status="stalled"}', values: "1x20"}
+      - {series: 'queen_group_needs_attention{instance="a", queue="q", group="h", status="behind"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: QueendNeedsAttention}
+      - eval_time: 15m
+        alertname: QueendNeedsAttention
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: q, group: g, status: stalled}
+            exp_annotations:
+              summary: "Queue q has the status stalled for g."
+              action: queend why with the name of the queue shows the cause and the remedy.
   # Jobs are in back-off, and none waits for a worker.
   - interval: 1m
     input_series:

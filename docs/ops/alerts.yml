@@ -247,6 +247,16 @@ groups:
         annotations:
           summary: "The backlog of group {{ $labels.group }} on queue {{ $labels.queue }} is {{ $value | humanize }} and is not shrinking."
           action: queend why with the name of the queue shows the cause and the remedy.
+      - alert: QueendNeedsAttention
+        # The other statuses come with a backlog that waits, for which there are the alerts above.
+        expr: >-
+          queen_group_needs_attention{status=~"full|stalled|started_late"}
+          unless on (instance) queend_raft_is_leader == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has the status {{ $labels.status }} for {{ or $labels.group \"lack of a group\" }}."
+          action: queend why with the name of the queue shows the cause and the remedy.
       - alert: QueendOpenJobsRunOut
         expr: >-
           (queend_open_jobs_bytes > 0.9 * queend_open_jobs_max_bytes or queen_group_open_jobs > 900000)

@@ -36,6 +36,7 @@ func (r *rig) wantFindings(group, want, summary string) inspect.Finding {
 	if !strings.Contains(d.Findings[0].Summary, summary) {
 		r.Fatalf("the summary lacks %q", summary)
 	}
+	r.checkAgreement(d)
 	return d.Findings[0]
 }
 
@@ -191,9 +192,11 @@ func TestDiagnosisOfDamage(t *testing.T) {
 	r := brokenPartition(t)
 	r.register()
 	r.wantStandings(inspect.GroupPartitionsQuery{}, "bad:2:damaged good:1:ready")
-	r.wantFindings("", "damaged:problem", `"bad" cannot be read from offset 0 on`)
+	d := r.diagnose("") // unlike a measurement, it reads the message
+	assert.Assert(t, d.Status == inspect.StatusBlocked && d.Findings[0].Cause == inspect.CauseDamaged, "%+v", d)
 	r.wantGauges("lag 3, leased 0, blocked 0, dead 0")
 	r.pop(10).want("c")
+	r.wantFindings("", "damaged:problem", `"bad" cannot be read from offset 0 on`)
 	r.wantStandings(inspect.GroupPartitionsQuery{State: "damaged"}, "bad:2:damaged")
 	r.wantGauges("lag 3, leased 1, blocked 1, dead 0")
 }

@@ -68,7 +68,7 @@ func TestFL33_ManyPausedKeysMakeOneFinding(t *testing.T) {
 		r.pushKey(fmt.Sprint("k", i), 1)
 	}
 	r.pass(state.Hour)
-	f := r.wantFindings("", "key_paused:notice", `Key "k0" is paused until somebody resumes it. 50 messages`)
+	f := r.wantFindings("", "key_paused:problem", `Key "k0" is paused until somebody resumes it. 50 messages`)
 	assert.Assert(t, f.Until == 0 && !strings.Contains(f.Summary, "k1"))
 }
 

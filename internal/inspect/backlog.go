@@ -10,7 +10,6 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
-	"queend/internal/queue/delivery"
 	"queend/internal/queue/retention"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -43,6 +42,7 @@ type BacklogReport struct {
 	PopMaintenance, PushMaintenance bool
 	MemoryWarning                   string
 	Matched, NeedAttention          int
+	Unmeasured                      int // the queues of which it is not known yet whether they need attention
 	Totals                          Flow
 	Queues                          []*QueueBacklog
 }
@@ -110,13 +110,17 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 	page, offset := newFirstRows(query.Limit, query.Sort.less), min(max(query.Offset, 0), len(queues))
 	page.limit += offset
 	svc.engine.Locked(func() {
-		pace := pacer{svc: svc, now: svc.engine.Now()}
+		pace, at := pacer{svc: svc, now: svc.engine.Now()}, svc.currentMoment()
 		var row QueueBacklog
 		for _, q := range queues {
-			svc.fillBacklog(&row, q, pace.now)
+			at.now = pace.now
+			svc.fillBacklog(&row, q, &at)
 			report.Totals.add(&row.Flow)
-			if row.Status >= StatusBehind {
+			if row.Status.NeedsAttention() {
 				report.NeedAttention++
+			}
+			if row.Measured == 0 {
+				report.Unmeasured++
 			}
 			if kept := page.offer(&row); kept != nil {
 				kept.Groups = slices.Clone(row.Groups) // the next queue reuses row.Groups
@@ -174,8 +178,8 @@ func (svc *Service) selectQueues(scope queend.Scope, query *BacklogQuery) (queue
 }
 
 // fillBacklog overwrites row with the condition of a queue. The caller holds the lock.
-func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
-	counters, began := traffic.Of(q), max(q.Created, svc.delivery.Started)
+func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, at *moment) {
+	now, counters, began := at.now, traffic.Of(q), max(q.Created, at.brokerStarted)
 	*row = QueueBacklog{Queue: q.Name, Groups: row.Groups[:0], Flow: Flow{
 		Partitions: q.ByName.Len(), DeadLetters: q.DeadLetters.Len(), Pushed: counters.Pushed.Total, Consumed: counters.Consumed.Total,
 		PushPerSecond: counters.Pushed.PerSecond(now, began), ConsumePerSecond: counters.Consumed.PerSecond(now, began),
@@ -190,9 +194,12 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 	}
 	if len(m.Groups) == 0 && m.retained > 0 {
 		row.Status, row.Backlog, row.OldestAge, row.DrainSeconds = StatusNoGroup, m.retained, max(now-m.oldest, 0), math.Inf(1)
+		if svc.capacity.Full(q).Option != "" && !q.Options.DropOldest {
+			row.Status = StatusFull
+		}
 	}
 	for i := range m.Groups {
-		g := svc.state.Groups[m.details[i].group]
+		g := svc.state.Groups[m.details[i].groupID]
 		if g == nil {
 			continue // deleted since the measurement
 		}
@@ -200,14 +207,13 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		if one.Paused = g.Paused(now); one.Paused {
 			one.PausedUntil = pauseEnd(g)
 		}
-		demand := delivery.DemandOf(g)
-		progress := delivery.Of(g).Progress.PerSecond(now, max(g.Created, began))
-		one.Waiting, one.Status = demand.Waiting, svc.statusOf(&one, &m.details[i], &demand, progress > 0, now)
+		c := svc.conditionOf(g, &m.details[i], at)
+		one.Waiting, one.Status = c.demand.Waiting, c.status()
 		if one.Lag > 0 {
 			one.OldestAge += max(now-m.at, 0)
 			row.Backlog, row.OldestAge = max(row.Backlog, one.Lag), max(row.OldestAge, one.OldestAge)
 			// Each group must get through every push, so the queue is drained when its slowest group is.
-			row.DrainSeconds = max(row.DrainSeconds, float64(one.Lag)/max(progress-row.PushPerSecond, 0))
+			row.DrainSeconds = max(row.DrainSeconds, float64(one.Lag)/max(c.progress-row.PushPerSecond, 0))
 		}
 		row.Status, row.Groups = max(row.Status, one.Status), append(row.Groups, one)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/engine"
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/retention"
 	"queend/internal/queue/where"
@@ -92,6 +91,7 @@ type Finding struct {
 // Diagnosis explains the backlog of a group on a queue.
 type Diagnosis struct {
 	Queue, Group  string
+	Status        Status
 	Healthy       bool // no finding is a problem
 	NeverConsumed bool // the group has received no message yet
 	Lag           int64
@@ -106,30 +106,24 @@ type Diagnosis struct {
 type evidence struct {
 	*survey
 	jobEvidence
-	clock                           *state.Clock
-	now, brokerStarted              int64
-	queue, group                    string
-	options                         state.Options
-	conflation                      bool
-	filter                          *where.Filter
-	filteredOut                     int64 // messages since brokerStarted
-	start                           int64 // the group gets the messages pushed from this time on
-	paused                          bool
-	pauseEnd                        int64
-	popMaintenance, pushMaintenance bool
-	memoryWarning                   string
-	memoryFull                      bool
-	hasBucket, inCluster            bool
-	full                            retention.Reached
-	limits                          heldLimits
-	demand                          delivery.Demand
-	hasty                           delivery.Exhausted
-	losses                          []retention.Loss // the losses of all groups of the queue
-	expiring                        delivery.Worker  // the worker that has let the most leases expire lately
-	othersExpiring                  int
-	oldestHolder                    delivery.Caller            // the worker that holds the lease of leased.example
-	holdingWorker, runningWorker    delivery.Caller            // the same for holding and running
-	rows                            map[*tally]*GroupPartition // the details of each tally's example
+	condition
+	clock                        *state.Clock
+	queue, group                 string
+	options                      state.Options
+	conflation                   bool
+	filter                       *where.Filter
+	filteredOut                  int64 // messages since brokerStarted
+	start                        int64 // the group gets the messages pushed from this time on
+	pauseEnd                     int64
+	memoryWarning                string
+	hasBucket, inCluster         bool
+	limits                       heldLimits
+	hasty                        delivery.Exhausted
+	losses                       []retention.Loss // the losses of all groups of the queue
+	expiring                     expiringWorkers
+	oldestHolder                 delivery.Caller            // the worker that holds the lease of leased.example
+	holdingWorker, runningWorker delivery.Caller            // the same for holding and running
+	rows                         map[*tally]*GroupPartition // the details of each tally's example
 }
 
 // Diagnose explains why the messages of a queue do or do not reach a group.
@@ -143,7 +137,7 @@ func (svc *Service) Diagnose(ctx context.Context, tenant queend.ID, queue, group
 		return nil, err
 	}
 	d := &Diagnosis{Queue: e.queue, Group: e.group, NeverConsumed: !e.delivered, Lag: e.lag, OldestAge: e.oldestAge(e.now), Findings: e.findings()}
-	d.Jobs = e.jobs.JobCounts
+	d.Status, d.Jobs = e.status(), e.jobs.JobCounts
 	d.Healthy = !slices.ContainsFunc(d.Findings, isProblem)
 	return d, svc.engine.AwaitAll(ctx)
 }
@@ -169,10 +163,13 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		e.rows[t] = cmp.Or(row, &GroupPartition{}) // the partition may have been deleted since
 		if t == &v.ready && e.rows[t].State == Damaged {
 			v.damaged.add(&t.example, t.example.lag, t.example.lag) // no pop has run into it yet
+			v.blocked++
 		}
 	}
 	svc.engine.Locked(func() {
-		e.clock, e.now, e.brokerStarted = &svc.state.Clock, svc.engine.Now(), svc.delivery.Started
+		at := svc.currentMoment()
+		e.condition = svc.conditionOf(g, new(detailOf(g, v, delayOf(&g.Queue.Options), at.now)), &at)
+		e.clock, e.expiring = &svc.state.Clock, at.expiringByGroup[g.ID]
 		e.group, e.inCluster = g.Name, svc.engine.Replica != nil
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)
@@ -181,10 +178,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		} else if v.passed.partitions > 0 {
 			e.start = g.Seed
 		}
-		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
-		e.popMaintenance, e.pushMaintenance = svc.state.PopMaintenance, svc.state.Maintenance
-		e.memoryWarning, e.memoryFull = svc.engine.Memory.Warning(), svc.engine.Memory.Level() >= engine.MemoryFull
-		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
+		e.pauseEnd, e.memoryWarning = pauseEnd(g), svc.engine.Memory.Warning()
 		e.limits = v.limitsOf(g)
 		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)
 		if v.leased.partitions > 0 {
@@ -196,25 +190,39 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		if v.running.partitions > 0 {
 			e.runningWorker = svc.delivery.Holder(v.running.example.cursor)
 		}
-		e.findExpiring(g, svc.delivery.Workers())
 	})
 	svc.gatherJobs(e, g)
 	return e, nil
 }
 
-// findExpiring picks the worker of a group that has let the most leases expire lately.
-func (e *evidence) findExpiring(g *state.Group, workers []*delivery.Worker) {
-	// A worker with long leases cannot let them expire often.
-	recently := max(expiryMemory, 2*min(e.options.LeaseTime, state.Day/state.Second)*state.Second)
-	for _, w := range workers {
-		if w.Group != g.ID || w.Lately < repeatedExpiries || e.now-w.LastExpired > recently {
+// expiringWorkers are the workers of a group that keep letting their leases expire.
+type expiringWorkers struct {
+	count int
+	worst delivery.Worker // the one with the most expired leases lately
+}
+
+// findExpiring returns them for the groups that have any. The caller holds the lock.
+func (svc *Service) findExpiring(now int64) map[queend.GroupID]expiringWorkers {
+	all := map[queend.GroupID]expiringWorkers{}
+	for _, w := range svc.delivery.Workers() {
+		if w.Lately < repeatedExpiries {
 			continue
 		}
-		if e.expiring.Lately > 0 {
-			e.othersExpiring++
+		g := svc.state.Groups[w.Group]
+		if g == nil {
+			continue
 		}
-		if cmp.Or(cmp.Compare(w.Lately, e.expiring.Lately), cmp.Compare(w.LastExpired, e.expiring.LastExpired)) > 0 {
-			e.expiring = *w
+		// A worker with long leases cannot let them expire often.
+		recently := max(expiryMemory, 2*min(g.Queue.Options.LeaseTime, state.Day/state.Second)*state.Second)
+		if now-w.LastExpired > recently {
+			continue
 		}
+		x := all[g.ID]
+		x.count++
+		if cmp.Or(cmp.Compare(w.Lately, x.worst.Lately), cmp.Compare(w.LastExpired, x.worst.LastExpired)) > 0 {
+			x.worst = *w
+		}
+		all[g.ID] = x
 	}
+	return all
 }

@@ -19,6 +19,7 @@ const (
 	longLease        = 30 * state.Second // a leased cursor that has not moved for this long is a notice; see blockedLease
 	silence          = 10 * state.Second // after this long without a pop, the workers count as gone
 	lateAfter        = state.Minute      // the age at which a message that could be delivered is late
+	hangsAfter       = state.Hour        // see condition.hangs
 	hotBacklog       = 100               // a partition with fewer waiting messages never counts as hot
 )
 
@@ -33,7 +34,7 @@ func (e *evidence) findings() (found []Finding) {
 		e.retryDelayed, e.jobsDelayed, e.behindJobs, e.processingDelayed, e.windowOpen, e.suspected,
 		e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
-		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
+		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.late, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -239,15 +240,15 @@ func (e *evidence) immediateRetries([]Finding) *Finding {
 }
 
 func (e *evidence) leasesExpiring([]Finding) *Finding {
-	w := &e.expiring
-	if w.Lately == 0 || e.lag == 0 {
+	w := &e.expiring.worst
+	if !e.losesLeases() {
 		return nil
 	}
 	f := &Finding{Cause: CauseLeasesExpiring, Severity: SeverityProblem, Worker: w.Caller, Count: w.Lately, Since: w.LastExpired}
 	f.Summary = fmt.Sprintf("The leases of %s keep expiring: %s ran out before their messages were acked, the last one %s ago. Each time, the messages are delivered again.",
 		who(w.Caller), number(w.Lately), span(e.now-w.LastExpired))
-	if e.othersExpiring > 0 {
-		f.Summary += fmt.Sprintf(" The same happens to %s.", count(e.othersExpiring, "other worker"))
+	if e.expiring.count > 1 {
+		f.Summary += fmt.Sprintf(" The same happens to %s.", count(e.expiring.count-1, "other worker"))
 	}
 	f.Remedy = "Check whether the worker crashes, hangs or fails to ack. If it only needs more time, let it extend its leases or pop smaller batches, " +
 		"or raise the queue's leaseTime (or leaseSeconds, if its pops send that)."
@@ -280,7 +281,7 @@ func (e *evidence) batchRunning(found []Finding) *Finding {
 		return nil
 	}
 	lease, received := t.example.inflight(), t.example.cursor.Marks().ReceivedFrom(0)
-	f := e.about(t, CauseJobRunning, SeverityNotice)
+	f := e.about(t, CauseJobRunning, problemIf(e.hangs()))
 	f.Worker, f.Lease, f.Since = e.runningWorker, lease.Lease, lease.Claimed
 	f.Summary = fmt.Sprintf("Partition %q has been leased to %s for %s, and no message waits behind the lease. "+
 		"It ends in %s unless it is extended.", *f.Partition, who(f.Worker), span(e.now-f.Since), span(f.Until-e.now))
@@ -311,13 +312,12 @@ func (e *evidence) beginning() string {
 	return "the broker started"
 }
 
-// lastPop returns a clause about the time of a pop, and how long ago that was at least.
-func (e *evidence) lastPop(at int64) (clause string, ago int64) {
+// lastPop returns a clause about the time of a pop.
+func (e *evidence) lastPop(at int64) string {
 	if at == 0 {
-		ago = e.now - e.brokerStarted
-		return fmt.Sprintf("there has been no pop since %s %s ago", e.beginning(), span(ago)), ago
+		return fmt.Sprintf("there has been no pop since %s %s ago", e.beginning(), span(e.now-e.brokerStarted))
 	}
-	return fmt.Sprintf("the last pop was %s ago", span(e.now-at)), e.now - at
+	return fmt.Sprintf("the last pop was %s ago", span(e.now-at))
 }
 
 // readyMessages returns a clause about the messages that a pop could get now.
@@ -332,8 +332,7 @@ func (e *evidence) readyFor(t *tally) int64 {
 	if t.partitions == 0 || e.rows[t].State != Ready {
 		return 0
 	}
-	delay := max(e.options.DelayedProcessing, e.options.WindowBuffer) * state.Second
-	return min(e.rows[t].OldestAge-delay, e.now-max(s.inflight().NotBefore, s.limits.Freed))
+	return min(e.rows[t].OldestAge-delayOf(&e.options), e.now-max(s.inflight().NotBefore, s.limits.Freed))
 }
 
 func (e *evidence) noWorker(found []Finding) *Finding {
@@ -341,7 +340,7 @@ func (e *evidence) noWorker(found []Finding) *Finding {
 	if !e.unattended(e.now) || d.Waiting > 0 {
 		return nil
 	}
-	last, ago := e.lastPop(d.LastPoll)
+	last := e.lastPop(d.LastPoll)
 	f := &Finding{Cause: CauseNoWorker, Severity: SeverityProblem, Partitions: e.ready.partitions, Messages: e.ready.messages, Since: d.LastPoll}
 	f.Summary = fmt.Sprintf("No worker is polling: %s, but %s.", e.readyMessages(), last)
 	check := fmt.Sprintf("check that it can reach the broker and pops from queue %q with the consumer group %q", e.queue, e.group)
@@ -350,7 +349,7 @@ func (e *evidence) noWorker(found []Finding) *Finding {
 	}
 	f.Remedy = "Start a worker. If one is running, " + check + "."
 	switch {
-	case ago >= silence:
+	case e.lacksWorker():
 		return f
 	case d.LastPoll != 0 || slices.ContainsFunc(found, isProblem):
 		return nil // a worker is between two pops, or the findings so far say more
@@ -390,7 +389,7 @@ func (e *evidence) hotPartition([]Finding) *Finding {
 	if s.outrankedBy > 0 {
 		return nil // its size is not why it waits
 	}
-	f := e.about(&e.backlog, CauseHotPartition, problemIf(e.now-s.unheldSince() >= lateAfter))
+	f := e.about(&e.backlog, CauseHotPartition, problemIf(e.now-s.unheldSince()-delayOf(&e.options) >= lateAfter))
 	f.Partitions, f.Messages, f.Until = 1, s.lag, 0
 	share := fmt.Sprintf("most of the backlog: %s of %s", number(s.lag), count(e.lag, "message"))
 	if s.lag == e.lag {
@@ -409,7 +408,7 @@ func (e *evidence) workersBehind(found []Finding) *Finding {
 	if s.outrankedBy > 0 && has(found, CauseOutranked) {
 		return nil
 	}
-	last, _ := e.lastPop(e.demand.LastPoll)
+	last := e.lastPop(e.demand.LastPoll)
 	f := e.about(&e.ready, CauseWorkersBehind, SeverityProblem)
 	f.Summary = fmt.Sprintf("The workers are behind: %s, and the oldest was pushed %s ago. No worker is waiting for more, and %s.",
 		e.readyMessages(), span(e.rows[&e.ready].OldestAge), last)
@@ -428,7 +427,7 @@ func (e *evidence) startedLate([]Finding) *Finding {
 		return nil
 	}
 	f := &Finding{
-		Cause: CauseStartedLate, Severity: problemIf(!e.delivered && e.lag == 0),
+		Cause: CauseStartedLate, Severity: problemIf(e.skippedAll),
 		Partitions: t.partitions, Messages: t.messages, Since: e.start,
 	}
 	if p := t.example.partition; p != nil {
@@ -501,7 +500,7 @@ func (e *evidence) queueFull([]Finding) *Finding {
 	if e.options.DropOldest {
 		effect = "each push removes the oldest messages, which the slowest group then never receives"
 	}
-	f := &Finding{Cause: CauseQueueFull, Severity: problemIf(!e.options.DropOldest), Messages: e.lag}
+	f := &Finding{Cause: CauseQueueFull, Severity: problemIf(e.refusesPushes()), Messages: e.lag}
 	f.Summary = fmt.Sprintf("The queue is full, so %s. Its %s is %s, and its backlog is %s.", effect, full.Option, number(full.Limit), number(full.Backlog))
 	if e.lag == 0 {
 		f.Summary += " None of that waits for this group."
@@ -537,8 +536,23 @@ var asides = []Cause{
 	CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket, CauseFiltered, CauseMemory,
 }
 
+func explainsWait(f Finding) bool { return isProblem(f) || !slices.Contains(asides, f.Cause) }
+
+// late explains the status behind if no other finding does, as when the late messages wait behind fresh leases.
+func (e *evidence) late(found []Finding) *Finding {
+	if e.status() != StatusBehind || slices.ContainsFunc(found, explainsWait) {
+		return nil
+	}
+	return &Finding{
+		Cause: CauseWorkersBehind, Severity: SeverityNotice, Messages: e.lag,
+		Summary: fmt.Sprintf("The workers are behind: the group has %s left, and the oldest was due %s ago.",
+			count(e.lag, "message"), span(e.now-e.due)),
+		Remedy: "If the backlog is not shrinking, let the workers pop larger batches or handle them faster.",
+	}
+}
+
 func (e *evidence) healthy(found []Finding) *Finding {
-	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(asides, f.Cause) }) {
+	if slices.ContainsFunc(found, explainsWait) {
 		return nil
 	}
 	f := &Finding{Cause: CauseHealthy, Severity: SeverityOK, Messages: e.lag, Summary: "Nothing is stuck. ", Remedy: "Nothing needs to be done."}

@@ -199,7 +199,7 @@ func (svc *Service) measure(job engine.TaskKind, q *state.Queue, budget *int64) 
 	var walk, delay, backlog int64
 	svc.engine.LockedFor(job, func() {
 		m.at, m.version = svc.engine.Now(), svc.versionOf(q)
-		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
+		delay = delayOf(&q.Options)
 		groups, walk = slices.Collect(q.ActiveGroups), int64(q.Busy()+visitsPerGroup)
 		m.visits = walk + int64(q.DeadLetters.Len())
 	})

@@ -97,7 +97,7 @@ func (e *evidence) held(t *heldTally, cause Cause, hold, remedy string) *Finding
 	if t.partitions == 0 {
 		return nil
 	}
-	f, o := e.about(&t.tally, cause, SeverityNotice), &t.example.limits
+	f, o := e.about(&t.tally, cause, problemIf(cause == CauseKeyPaused && e.heldByKeys())), &t.example.limits
 	f.Key, f.Remedy = new(o.Key), remedy
 	if f.Until != 0 {
 		hold += fmt.Sprintf(" until %s, which is in %s", instant(e.clock.Wall(f.Until)), span(f.Until-e.now))

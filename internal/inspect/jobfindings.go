@@ -163,6 +163,7 @@ func (e *evidence) jobRunning([]Finding) *Finding {
 	}
 	job := t.example.jobs.running
 	f, subject := e.aboutJob(t, CauseJobRunning, job)
+	f.Severity = problemIf(e.hangs())
 	f.Worker, f.Lease, f.Since = e.runningOwner, job.Lease, job.Claimed
 	f.Summary = fmt.Sprintf("%s has been leased to %s for %s. The lease ends in %s unless it is extended.",
 		subject, who(f.Worker), span(e.now-job.Claimed), span(job.Until-e.now))
@@ -179,6 +180,10 @@ func (e *evidence) runLimitAdvice(received bool) string {
 		return wait + "If its worker is gone, it is delivered again when its visibility timeout ends."
 	case limit > 0:
 		return wait + "The queue's maxRunSeconds fails it once it has run for " + span(limit*state.Second) + "."
+	}
+	if e.hangs() {
+		return "Check whether the job hangs. Set the queue's maxRunSeconds above what any job needs, " +
+			"and the broker fails and retries those that run for longer."
 	}
 	return wait + "To fail and retry a job that hangs, set the queue's maxRunSeconds above what any job needs."
 }
@@ -223,7 +228,7 @@ var inLine = []Cause{
 func (e *evidence) adviseParallel(found []Finding) {
 	i := slices.IndexFunc(found, func(f Finding) bool {
 		lacksWorkers := f.Cause == CauseWorkersBehind && f.Partitions > 1
-		if !slices.Contains(inLine, f.Cause) || lacksWorkers {
+		if !slices.Contains(inLine, f.Cause) || lacksWorkers || f.Partition == nil {
 			return false
 		}
 		_, pooled := state.JobPool(*f.Partition)

@@ -37,7 +37,7 @@ test('a lease that is held for long is released', async ({ ui, page, broker }) =
   // The broker reports this only after 30 seconds, so the test adds the finding for a real lease.
   const [{ leaseId }] = await broker.pop('orders', 'billing', { leaseSeconds: 3600 });
   const finding = { cause: 'lease_held', severity: 'problem', summary: 'Held.', remedy: 'Release it.', worker: 'billing-1', leaseId };
-  await page.route('**/diagnosis', (route) => route.fulfill({ json: { healthy: false, findings: [finding] } }));
+  await page.route('**/diagnosis', (route) => route.fulfill({ json: { status: 'blocked', findings: [finding] } }));
   await ui.open(BILLING);
   await ui.button('Release the lease').click();
   await expect(ui.dialog).toContainText('billing-1 loses this whole lease');
@@ -48,7 +48,7 @@ test('a lease that is held for long is released', async ({ ui, page, broker }) =
 test('a long job leads to the options, and is not released', async ({ ui, page, broker }) => {
   const [{ leaseId }] = await broker.pop('orders', 'billing', { leaseSeconds: 3600 });
   const finding = { cause: 'job_running', severity: 'notice', summary: 'Running.', remedy: 'Set a limit.', leaseId };
-  await page.route('**/diagnosis', (route) => route.fulfill({ json: { healthy: true, findings: [finding] } }));
+  await page.route('**/diagnosis', (route) => route.fulfill({ json: { status: 'flowing', findings: [finding] } }));
   await ui.open(BILLING);
   await expect(ui.link('Change the options')).toBeVisible();
   await expect(page.locator('.findings').getByRole('button')).toHaveCount(0);

@@ -29,6 +29,7 @@ func backlog(ctx context.Context, r *httpx.Request) (*wire.BacklogPage, error) {
 	}
 	totals := wire.BacklogTotals{
 		Queues: report.Matched, BacklogFigures: flowOf(&report.Totals), NeedAttention: report.NeedAttention,
+		Unmeasured: report.Unmeasured,
 	}
 	page := wire.BacklogPage{
 		Now: httpx.InstantOf(r.Clock(), report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance,

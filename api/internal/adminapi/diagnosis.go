@@ -17,7 +17,7 @@ func diagnosis(ctx context.Context, r *httpx.Request) (*wire.DiagnosisPage, erro
 	}
 	page := wire.DiagnosisPage{
 		Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAgeSeconds: ageOf(d.Lag, d.OldestAge),
-		NeverConsumed: d.NeverConsumed, Jobs: wire.JobCounts(d.Jobs),
+		NeverConsumed: d.NeverConsumed, Status: d.Status.String(), Jobs: wire.JobCounts(d.Jobs),
 	}
 	for _, f := range d.Findings {
 		lease := ""

@@ -48,6 +48,23 @@ func backlogMetrics(queues []inspect.QueueGauges) (out []prometheus.Metric) {
 	return append(out, jobFamilies.samples(groups)...)
 }
 
+// attentionMetrics returns a series for each group that needs attention, or for the worst if there are too many.
+func attentionMetrics(troubled []inspect.Trouble) (out []prometheus.Metric) {
+	worst := map[[2]string]inspect.Status{}
+	for _, t := range troubled {
+		key := [2]string{t.Queue, t.Group}
+		worst[key] = max(worst[key], t.Status)
+	}
+	all := make([]series, 0, len(worst))
+	for key, status := range worst {
+		all = append(all, series{key[0], key[1], float64(status)})
+	}
+	for _, s := range highest(all) {
+		out = append(out, groupAttention.sample(1, s.queue, s.group, inspect.Status(s.value).String()))
+	}
+	return out
+}
+
 // gaugeFamilies are families with the values that they take from the gauges of a group.
 type gaugeFamilies map[*family]func(inspect.GroupGauges) float64
 

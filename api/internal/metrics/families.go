@@ -158,6 +158,9 @@ var (
 	openJobsBytes    = gauge("queend_open_jobs_bytes", "Memory that the open jobs of all groups count for.")
 	openJobsMaxBytes = gauge("queend_open_jobs_max_bytes", "The bound of the memory for open jobs.")
 
+	groupAttention = gauge("queen_group_needs_attention",
+		"1 while the group has a status that needs attention.", "queue", "group", "status")
+
 	groupExpired = counter("queen_group_expired_total",
 		"Messages that the group has passed because their ttlSeconds were over.", "queue", "group")
 	groupFiltered = counter("queen_group_filtered_total",

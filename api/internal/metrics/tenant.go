@@ -41,13 +41,16 @@ func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	gauges := slices.DeleteFunc(b.Inspect.Gauges(), func(q inspect.QueueGauges) bool {
 		return c.hides(q.Tenant, q.Queue)
 	})
+	troubled := slices.DeleteFunc(b.Inspect.Troubled(), func(t inspect.Trouble) bool {
+		return c.hides(t.Tenant, t.Queue)
+	})
 	losses := slices.DeleteFunc(b.Losses.All(), func(l retention.Loss) bool { return c.hides(l.Tenant, l.Queue) })
 	hidden := func(p inspect.Passed) bool { return c.hides(p.Tenant, p.Queue) }
 	expired := slices.DeleteFunc(b.Inspect.Expiries(), hidden)
 	filtered := slices.DeleteFunc(b.Inspect.FilteredOut(), hidden)
 	work := slices.DeleteFunc(b.Traffic.AllWork(), func(w traffic.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })
 	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses), workMetrics(work),
-		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered))
+		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered), attentionMetrics(troubled))
 	for _, metric := range all {
 		to <- metric
 	}

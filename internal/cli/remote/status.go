@@ -14,14 +14,21 @@ import (
 var statuses = command.Columns{
 	{"blocked", "a failing message, an old lease or damage holds up a partition"},
 	{"no_worker", "messages are ready, but nobody has popped for 10 seconds"},
-	{"paused", "the group is paused, or pop maintenance is on"},
+	{"paused", "the group or all that waits is paused, or maintenance is on"},
+	{"full", "the queue or the broker's memory is full, so pushes are refused"},
+	{"stalled", "jobs hang, leases keep expiring, or too many jobs are open"},
 	{"behind", "a message has been ready for a minute"},
+	{"started_late", "the group has skipped the stored messages, and has had no other"},
 	{"no_group", "the queue has messages, but no group"},
 	{"flowing", "messages are moving"},
 	{"idle", "no message is waiting"},
 }
 
-var statusStyles = map[string]command.Style{"blocked": command.Red, "no_worker": command.Red, "paused": command.Yellow, "behind": command.Yellow, "no_group": command.Yellow, "flowing": command.Green}
+var statusStyles = map[string]command.Style{
+	"blocked": command.Red, "no_worker": command.Red, "paused": command.Yellow, "full": command.Red,
+	"stalled": command.Red, "behind": command.Yellow, "started_late": command.Yellow, "no_group": command.Yellow,
+	"flowing": command.Green,
+}
 
 func needsAttention(status string) bool { return status != "flowing" && status != "idle" }
 
@@ -102,7 +109,7 @@ func (r *Remote) listAttention() int {
 	for _, q := range report.Queues {
 		if q.MeasuredAt == nil {
 			unmeasured++
-		} else if q.Status == "no_group" {
+		} else if len(q.Groups) == 0 {
 			q.Groups = []client.GroupBacklog{{Status: q.Status, Lag: q.Backlog, OldestAgeSeconds: q.OldestAgeSeconds}}
 		}
 		for _, g := range q.Groups {

@@ -145,8 +145,12 @@ func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options, report 
 		f.Severity = "notice"
 	}
 	workers := suggestion{"To see where the workers poll", r.commandLine("workers", nil)}
+	d := client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"}
+	if len(report.Queues) == 1 {
+		d.Status = report.Queues[0].Status
+	}
 	return diagnosis{
-		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"},
+		d,
 		slices.Concat([]finding{{f, []suggestion{workers}}}, memoryFindings(report), r.lossFindings(report, q.Name)),
 	}
 }

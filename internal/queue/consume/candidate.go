@@ -44,7 +44,8 @@ func markDamaged(g *state.Group, p *state.Partition, err error) {
 	if delivery.Of(g).Damaged == nil {
 		delivery.Of(g).Damaged = map[queend.PartitionID]error{}
 	}
-	if delivery.Of(g).Damaged[p.ID] == nil {
+	old := delivery.Of(g).Damaged[p.ID]
+	if old == nil || errors.Is(old, store.ErrUnavailable) != errors.Is(err, store.ErrUnavailable) {
 		traffic.NoteChange(g.Queue) // the queue's gauges change, although no event is logged
 	}
 	delivery.Of(g).Damaged[p.ID] = err

@@ -25,6 +25,7 @@ export const path = (parts, ...names) => String.raw({ raw: parts }, ...names.map
 
 export class Broker {
   directory = mkdtempSync(join(tmpdir(), 'queend-console-'));
+  #arguments;
   #settings;
   #process;
 
@@ -34,8 +35,10 @@ export class Broker {
   /** The token of the test's own calls. A broker without tokens ignores it. */
   token = tokenFor({ role: 'admin', sub: 'setup' });
 
-  constructor(settings) {
-    this.#settings = settings;
+  /** The settings are its environment, except that `temporary` asks for a broker whose clock can be advanced. */
+  constructor({ temporary = false, ...settings } = {}) {
+    this.#arguments = temporary ? ['serve', '-temporary'] : ['-data', this.directory];
+    this.#settings = temporary ? { TMPDIR: this.directory, ...settings } : settings;
   }
 
   /** Runs a command of queend on the data directory, and returns what it prints. */
@@ -46,7 +49,7 @@ export class Broker {
   async start() {
     if (!process.env.QUEEND_BINARY) throw new Error('Set QUEEND_BINARY to the broker, or run make test SUITE=console.');
     const env = { PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1', QUEEN_LOG_JSON: 'true', QUEEN_FSYNC: 'never', ...this.#settings };
-    this.#process = spawn(process.env.QUEEND_BINARY, ['-data', this.directory], { env, stdio: ['ignore', 'ignore', 'pipe'] });
+    this.#process = spawn(process.env.QUEEND_BINARY, this.#arguments, { env, stdio: ['ignore', 'ignore', 'pipe'] });
     this.url = await new Promise((resolve, reject) => {
       const log = [];
       this.#process.on('error', reject).on('close', () => reject(new Error(`The broker has ended:\n${log.join('\n')}`)));

@@ -8,7 +8,10 @@ import { duration } from '../lib/format.js';
 const STATUSES = {
   blocked: ['Blocked', 'problem', 'A message holds up its partition.'],
   no_worker: ['No worker', 'problem', 'Messages are ready, but nobody asks for them.'],
-  paused: ['Paused', 'notice', 'An operator has stopped the deliveries.'],
+  paused: ['Paused', 'notice', 'An operator has paused the group or all that waits for it, or maintenance is on.'],
+  full: ['Full', 'problem', 'Pushes are refused, because the queue or the memory is at its limit.'],
+  stalled: ['Stalled', 'problem', 'Workers take messages, but do not finish them.'],
+  started_late: ['Started late', 'notice', 'The group has skipped the stored messages, and has had no other.'],
   behind: ['Behind', 'notice', 'The oldest message has waited for more than a minute.'],
   no_group: ['No consumers', 'quiet', 'No consumer group has popped from this queue yet.'],
   flowing: ['Flowing', 'ok', 'Messages are being consumed.'],
@@ -32,6 +35,7 @@ const STATUSES = {
   completed: ['Done', 'ok', 'It has been processed.'],
   dead_letter: ['Dead letter', 'problem', 'It has failed and was set aside.'],
   failed: ['Failed', 'problem', 'It has failed, and there is no dead letter of it.'],
+  replayed: ['Replayed', 'notice', 'It became a dead letter, which was replayed as another message.'],
   expired: ['Expired', 'notice', 'Its lifetime ended before it was processed.'],
   cancelled: ['Cancelled', 'quiet', 'Its job was cancelled.'],
   skipped: ['Skipped', 'quiet', 'The group has passed it without processing it.'],
@@ -57,6 +61,9 @@ export function badge(status) {
   const [label, tone, title] = STATUSES[status] ?? [status, 'quiet', ''];
   return h('span', { class: `badge ${tone}`, title }, label);
 }
+
+/** @param {string} status of a queue or a group */
+export const needsAttention = (status) => !['flowing', 'idle', 'no_group'].includes(status);
 
 /** @param {QueueBacklog} queue */
 export const queueBadge = ({ status, measuredAt }) => badge(measuredAt === null ? 'measuring' : status);

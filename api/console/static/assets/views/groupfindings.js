@@ -3,6 +3,7 @@
 import { resumeKey } from '../actions/flow.js';
 import { deleteGroup, releaseLease, resumeGroup, seekGroup, skipMessage } from '../actions/group.js';
 import { switchMaintenance } from '../actions/maintenance.js';
+import { needsAttention } from '../components/badge.js';
 import { button, card, errorText } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -17,7 +18,8 @@ import { holderOf } from './groupworkers.js';
  */
 export function findingsCard(page, at) {
   const source = new Source(page, (signal) => get('/api/v1/consumer-groups/{group}/queues/{queue}/diagnosis', at, signal), 3);
-  return source.view(({ healthy, findings }) => card(healthy ? 'Is anything stuck?' : 'Why is this stuck?', null,
+  return source.view(({ status, findings }) => card(
+    needsAttention(status) ? 'Why is this stuck?' : 'Is anything stuck?', null,
     h('ul', { class: 'findings' }, findings.map((finding) => h('li', { class: finding.severity },
       h('div', {},
         h('p', {}, finding.summary),

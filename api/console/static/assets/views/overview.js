@@ -2,7 +2,7 @@
 
 import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { createQueue, pushMessage } from '../actions/queue.js';
-import { queueBadge } from '../components/badge.js';
+import { needsAttention, queueBadge } from '../components/badge.js';
 import { bucketNotices } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
@@ -70,9 +70,10 @@ export function overviewView(page) {
 }
 
 /** @param {Backlog['totals']} totals */
-function attention({ queues, needAttention }) {
+function attention({ queues, needAttention, unmeasured }) {
   if (queues === 0) return null;
-  if (needAttention === 0) return note(`${plural(queues, 'queue')}, none stuck`);
+  const others = unmeasured ? `${count(unmeasured)} not measured yet` : 'none stuck';
+  if (needAttention === 0) return note(`${plural(queues, 'queue')}, ${others}`);
   return h('span', { class: 'badge problem' }, `${count(needAttention)} of ${plural(queues, 'queue')} ${needAttention === 1 ? 'needs' : 'need'} attention`);
 }
 
@@ -82,15 +83,17 @@ const maintenanceBanner = (which) => banner('notice',
   ownsBroker() && button('Turn it off', () => switchMaintenance(which, false), 'small'));
 
 /**
- * Returns a queue's status, and a link to the group that is to blame for it.
+ * Returns a queue's status, and a link to the group that is to blame for it. Without groups, it can only be full.
  * @param {QueueBacklog} q
  */
 function statusCell(q) {
   const { queue, status, groups: [worst] } = q;
-  const troubled = worst && !['flowing', 'idle', 'no_group'].includes(status);
+  const [label, to] = worst
+    ? [`${groupName(worst.consumerGroup)}: see why`, groupHref({ queue, group: worst.consumerGroup })]
+    : ['see the limits', href(['queues', queue, 'options'])];
   return h('span', { class: 'row' }, queueBadge(q),
     q.removedUnconsumed.length > 0 && h('a', { class: 'why', href: queueHref(queue) }, 'lost messages'),
-    troubled && h('a', { class: 'why', href: groupHref({ queue, group: worst.consumerGroup }) }, `${groupName(worst.consumerGroup)}: see why`));
+    needsAttention(status) && h('a', { class: 'why', href: to }, label));
 }
 
 /** @param {QueueBacklog[]} queues */

@@ -1,7 +1,7 @@
 // One queue: its head and tabs, and the summary of its traffic and groups.
 
 import { deleteQueue, purgeQueue, pushMessage } from '../actions/queue.js';
-import { badge, queueBadge, staleNote } from '../components/badge.js';
+import { badge, needsAttention, queueBadge, staleNote } from '../components/badge.js';
 import { button, card, figures, link, pageHead, tabs, when } from '../components/page.js';
 import { empty, loading } from '../components/states.js';
 import { table } from '../components/table.js';
@@ -84,7 +84,11 @@ const summary = (page, queue, source) => [
 /** @param {QueueBacklog} q */
 const groupTable = ({ queue, groups }) => table('Consumer groups', groups, [
   { title: 'Group', style: 'name', cell: (g) => link(groupHref({ queue, group: g.consumerGroup }), h('b', {}, groupName(g.consumerGroup))) },
-  { title: 'Status', cell: (g) => badge(g.status) },
+  {
+    title: 'Status',
+    cell: ({ status, consumerGroup: group }) => h('span', { class: 'row' }, badge(status),
+      needsAttention(status) && h('a', { class: 'why', href: groupHref({ queue, group }) }, 'see why')),
+  },
   { title: 'Backlog', style: 'number', cell: (g) => count(g.lag) },
   { title: 'Oldest', style: 'number wide', cell: (g) => duration(g.oldestAgeSeconds) },
   { title: 'Leased', style: 'number wide', help: 'Partitions that a worker holds', cell: (g) => count(g.leasedPartitions) },
