@@ -141,6 +141,21 @@ test('an action ends the selection, also of jobs that stay in the list', async (
   expect((await broker.get('jobs/mail', { counts: true })).counts).toMatchObject({ retrying: 2, cancelled: 1 });
 });
 
+test('the job of a recurring timer leads to the timer, and not to a refusal', async ({ ui, broker }) => {
+  await broker.configure('mail');
+  await broker.schedule('mail', ['often'], '{}', { cron: '0 0 1 1 *', delayMs: 600_000 });
+  await ui.open('queues/mail/jobs');
+  await ui.button('Run now', ui.rows('Jobs')).click();
+  await expect(ui.link('Show the timer', ui.dialog)).toBeVisible();
+  await expect(ui.button('Run now', ui.dialog)).toBeDisabled();
+  await ui.confirm('Cancel');
+  await ui.button('Cancel', ui.rows('Jobs')).click();
+  await expect(ui.link('Show the timer', ui.dialog)).toBeVisible();
+  await expect(ui.button('Cancel the job', ui.dialog)).toBeDisabled();
+  await ui.link('Show the timer', ui.dialog).click();
+  await expect(ui.main.getByRole('heading', { level: 1 })).toHaveText('often');
+});
+
 test('a selection goes on after a refusal, and shows the result of each job', async ({ ui, page, broker }) => {
   ui.expectFailures(409);
   await broker.configure('mail');

@@ -2,13 +2,14 @@
 
 import { openAction, PartialFailure } from '../components/dialog.js';
 import { radios } from '../components/form.js';
-import { code, note } from '../components/page.js';
+import { code, link, note } from '../components/page.js';
 import { sentence } from '../components/states.js';
 import { table } from '../components/table.js';
 import { APIError, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, groupName, plural } from '../lib/format.js';
+import { clipID, count, groupName, plural } from '../lib/format.js';
 import { DEFAULT_PARTITION, distinct, lookUp, UNFINISHED } from '../lib/jobs.js';
+import { href } from '../lib/route.js';
 
 /** @param {Job} job */
 export const canCancel = ({ state = '', cancelRequested }) => UNFINISHED.includes(state) && !cancelRequested;
@@ -24,7 +25,7 @@ export function retryLabel({ state }) {
 }
 
 /** @param {Job[]} jobs */
-const named = (jobs) => (jobs.length === 1 ? `the job “${clip(jobs[0].id, 100)}”` : plural(jobs.length, 'job'));
+const named = (jobs) => (jobs.length === 1 ? `the job “${clipID(jobs[0].id, 100)}”` : plural(jobs.length, 'job'));
 
 /**
  * @template {'cancel' | 'retry'} Verb
@@ -41,20 +42,37 @@ async function recurs({ queue, state, timerKey }) {
   return timerKey !== undefined && Boolean((await get('/api/v1/timers/{queue}/{timerKey}', { queue, timerKey })).cron);
 }
 
+/** @typedef {{text: string, isRefused?: boolean, timerKey?: string}} Effect */
+
 /**
- * Says what an action would do, by the states that the jobs have now.
+ * Says what an action would do, by the states that the jobs have now, and whether the broker would refuse all of it.
  * @param {Job[]} jobs
- * @param {(job: Job) => string} effectOn
+ * @param {(job: Job) => Effect} effectOn
  */
 async function preview(jobs, effectOn) {
   const { queue, group } = jobs[0];
+  /** @type {Effect[]} */
   const effects = await Promise.all((await lookUp({ queue, group }, jobs)).map(async (job) => {
-    if (await recurs(job)) return 'The broker will refuse this. Cancel or fire its recurring timer instead.';
-    return job.state ? effectOn(job) : 'The broker no longer knows it.';
+    if (await recurs(job)) {
+      const text = 'The broker will refuse this. Cancel or fire its recurring timer instead.';
+      return { text, isRefused: true, timerKey: job.timerKey };
+    }
+    return job.state ? effectOn(job) : { text: 'The broker no longer knows it.', isRefused: true };
   }));
-  if (jobs.length === 1) return h('p', {}, effects[0]);
+  const [{ text, timerKey }] = effects;
+  const view = jobs.length > 1
+    ? byEffect(jobs, effects.map((effect) => effect.text))
+    : h('p', {}, text, timerKey !== undefined && [' ', link(href(['timers', queue, timerKey]), 'Show the timer')]);
+  return { view, isFutile: effects.every((effect) => effect.isRefused) };
+}
+
+/**
+ * @param {Job[]} jobs
+ * @param {string[]} effects one for each job
+ */
+function byEffect(jobs, effects) {
   return [...new Set(effects)].map((effect) => {
-    const ids = jobs.filter((_, i) => effects[i] === effect).map(({ id }) => `“${clip(id, 60)}”`);
+    const ids = jobs.filter((_, i) => effects[i] === effect).map(({ id }) => `“${clipID(id, 60)}”`);
     const rest = ids.length > 3 ? ` and ${count(ids.length - 3)} more` : '';
     const subject = ids.length > 1 ? `Each of ${count(ids.length)} jobs: ` : '1 job: ';
     return h('p', {}, h('b', {}, subject), note([ids.slice(0, 3).join(', '), rest]), h('br'), effect);
@@ -90,7 +108,7 @@ async function sendEach({ verb, jobs, calls, outcomeOf }, { report, signal }) {
   if (done === rows.length) return `${verb} ${plural(done, 'job')}.`;
   throw new PartialFailure(`${verb} ${count(done)} of ${plural(rows.length, 'job')}.`,
     table('Results', rows.toSorted((a, b) => Number(a.ok) - Number(b.ok)), [
-      { title: 'Job', style: 'name', cell: ({ id }) => code(clip(id, 100)) },
+      { title: 'Job', style: 'name', cell: ({ id }) => code(clipID(id, 100)) },
       { title: 'Result', style: 'prose', cell: ({ ok, text }) => (ok ? text : h('span', { class: 'refused' }, text)) },
     ]));
 }
@@ -136,10 +154,10 @@ export function cancelJobs(selection, groups, onRun) {
       const calls = jobs.map((job) => request('cancel', job, only ? group : undefined));
       const others = only ? 'The other groups are not affected.'
         : `That is the effect for “${groupName(group)}”. The cancel also holds for every other group.`;
-      const effects = await preview(jobs, cancelEffect);
+      const { view, isFutile } = await preview(jobs, (job) => ({ text: cancelEffect(job) }));
       return {
-        effect: h('div', { class: 'stack' }, effects, groups.length > 1 && h('p', {}, others)),
-        calls,
+        effect: h('div', { class: 'stack' }, view, groups.length > 1 && !isFutile && h('p', {}, others)),
+        calls: isFutile ? [] : calls,
         run: (progress) => sendEach({ verb, jobs, calls, outcomeOf: cancelOutcome }, progress),
       };
     },
@@ -174,9 +192,10 @@ export function retryJobs(selection, onRun) {
       // Dead letters are listed with the newest first, and their replays should keep their order.
       const ordered = jobs[0].deadLetterId ? jobs.toReversed() : jobs;
       const calls = ordered.map((job) => request('retry', job, job.group));
+      const { view, isFutile } = await preview(jobs, (job) => ({ text: retryEffect(job), isRefused: !canRetry(job) }));
       return {
-        effect: h('div', { class: 'stack' }, await preview(jobs, retryEffect)),
-        calls,
+        effect: h('div', { class: 'stack' }, view),
+        calls: isFutile ? [] : calls,
         run: (progress) => sendEach({ verb, jobs: ordered, calls, outcomeOf }, progress),
       };
     },

@@ -84,6 +84,14 @@ export const groupNamed = (text) => (text === groupName(DEFAULT_GROUP) ? DEFAULT
  */
 export const clip = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);
 
+/**
+ * Cuts the middle out of an id or a key, because those of one application often differ only at their ends.
+ * @param {string} id
+ * @param {number} length
+ */
+export const clipID = (id, length) =>
+  (id.length > length ? `${id.slice(0, length / 2)}…${id.slice(-length / 2)}` : id);
+
 /** @param {{ready: number, running: number, delayed: number}} jobs */
 export const jobCounts = ({ ready, running, delayed }) =>
   `${plural(ready, 'job')} ready, ${count(running)} running, ${count(delayed)} delayed`;
