@@ -250,12 +250,13 @@ groups:
       - alert: QueendNeedsAttention
         # The other statuses come with a backlog that waits, for which there are the alerts above.
         expr: >-
-          queen_group_needs_attention{status=~"full|stalled|started_late"}
+          queen_group_needs_attention{status=~"full|stalled|started_late|no_group"}
           unless on (instance) queend_raft_is_leader == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Queue {{ $labels.queue }} has the status {{ $labels.status }} for {{ or $labels.group \"lack of a group\" }}."
+          summary: >-
+            Queue {{ $labels.queue }} has the status {{ $labels.status }}{{ with $labels.group }} for {{ . }}{{ end }}.
           action: queend why with the name of the queue shows the cause and the remedy.
       - alert: QueendOpenJobsRunOut
         expr: >-

@@ -33,7 +33,7 @@ func (s Status) String() string {
 }
 
 // NeedsAttention reports whether somebody should look. That is so whenever the diagnosis has a problem.
-func (s Status) NeedsAttention() bool { return s >= StatusStartedLate }
+func (s Status) NeedsAttention() bool { return s >= StatusNoGroup }
 
 // groupDetail is what a condition needs from a survey. It has no pointer, which would keep a deleted queue in memory.
 type groupDetail struct {

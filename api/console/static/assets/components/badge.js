@@ -13,7 +13,7 @@ const STATUSES = {
   stalled: ['Stalled', 'problem', 'Workers take messages, but do not finish them.'],
   started_late: ['Started late', 'notice', 'The group has skipped the stored messages, and has had no other.'],
   behind: ['Behind', 'notice', 'The oldest message has waited for more than a minute.'],
-  no_group: ['No consumers', 'quiet', 'No consumer group has popped from this queue yet.'],
+  no_group: ['No consumers', 'notice', 'No consumer group has popped from this queue yet.'],
   flowing: ['Flowing', 'ok', 'Messages are being consumed.'],
   idle: ['Idle', 'quiet', 'There is nothing to consume.'],
   measuring: ['Measuring…', 'quiet', 'The broker is still counting the partitions of this queue.'],
@@ -63,7 +63,7 @@ export function badge(status) {
 }
 
 /** @param {string} status of a queue or a group */
-export const needsAttention = (status) => !['flowing', 'idle', 'no_group'].includes(status);
+export const needsAttention = (status) => status !== 'flowing' && status !== 'idle';
 
 /** @param {QueueBacklog} queue */
 export const queueBadge = ({ status, measuredAt }) => badge(measuredAt === null ? 'measuring' : status);

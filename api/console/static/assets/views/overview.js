@@ -83,17 +83,17 @@ const maintenanceBanner = (which) => banner('notice',
   ownsBroker() && button('Turn it off', () => switchMaintenance(which, false), 'small'));
 
 /**
- * Returns a queue's status, and a link to the group that is to blame for it. Without groups, it can only be full.
+ * Returns a queue's status, and a link to the group that is to blame for it.
  * @param {QueueBacklog} q
  */
 function statusCell(q) {
   const { queue, status, groups: [worst] } = q;
-  const [label, to] = worst
+  const why = worst
     ? [`${groupName(worst.consumerGroup)}: see why`, groupHref({ queue, group: worst.consumerGroup })]
-    : ['see the limits', href(['queues', queue, 'options'])];
+    : status === 'full' && ['see the limits', href(['queues', queue, 'options'])];
   return h('span', { class: 'row' }, queueBadge(q),
     q.removedUnconsumed.length > 0 && h('a', { class: 'why', href: queueHref(queue) }, 'lost messages'),
-    needsAttention(status) && h('a', { class: 'why', href: to }, label));
+    needsAttention(status) && why && h('a', { class: 'why', href: why[1] }, why[0]));
 }
 
 /** @param {QueueBacklog[]} queues */
