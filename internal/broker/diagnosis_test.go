@@ -178,7 +178,7 @@ func TestDiagnosisOfPausesAndMaintenance(t *testing.T) {
 	until := r.now + state.Hour
 	r.pauseUntil(until)
 	r.pass(30 * state.Minute)
-	r.wantFindings("", "paused:problem", "which is in 30 minutes. 1 message is waiting.")
+	r.wantFindings("", "paused:problem", "for another 30 minutes. 1 message is waiting.")
 	if row := r.wantStandings(inspect.GroupPartitionsQuery{}, "p:1:paused")[0]; row.Until != until {
 		t.Errorf("%+v", row)
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -107,4 +108,24 @@ func TestADelayedPartitionIsNotLateBeforeItsDelayHasEnded(t *testing.T) {
 	r.pass(601 * state.Second)
 	r.pop(1)
 	r.wantFindings("", "hot_partition:notice", "")
+}
+
+func TestASummaryQuotesOnlyTheFirstLineOfAnError(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		const stack = "boom\r\n\tpay.js:3"
+		held := r.pop(1)
+		items := ackCallOf(r.T, held.Messages[0].PartitionUUID, held.LeaseID.String(), "a=failed")
+		items[0].Error = stack
+		r.ackItems(held.Group, items)
+		f := r.diagnose("").Findings[0]
+		assert.Assert(r, strings.Contains(f.Summary, `"boom …"`), f.Summary)
+		assert.Equal(r, f.Error, stack)
+	})
+}
+
+func TestAQueueThatNobodyReadsNeedsAttention(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	assert.Equal(t, r.backlog(inspect.BacklogQuery{}).NeedAttention, 1)
+	assert.Equal(t, r.b.Inspect.Troubled()[0].Status, inspect.StatusNoGroup)
 }

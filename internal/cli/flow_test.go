@@ -98,7 +98,7 @@ func TestWhySaysUntilWhenAKeyIsHeldByItsRate(t *testing.T) {
 	s.do("group flow g q -key-rate 1 -key-per 1h")
 	s.do("pop q -group g -ack")
 	s.contains(s.do("why q"), `notice: Partition "p" is held by its rate of 1 message in 3,600 seconds until 20`,
-		"which is in 60 minutes", "queend group keys g q", "queend group flow g q")
+		"for another 60 minutes", "queend group keys g q", "queend group flow g q")
 	s.contains(s.do("group show g q -state rate_limited"), "rate_limited")
 }
 

@@ -107,7 +107,6 @@ type evidence struct {
 	*survey
 	jobEvidence
 	condition
-	clock                        *state.Clock
 	queue, group                 string
 	options                      state.Options
 	conflation                   bool
@@ -169,7 +168,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	svc.engine.Locked(func() {
 		at := svc.currentMoment()
 		e.condition = svc.conditionOf(g, new(detailOf(g, v, delayOf(&g.Queue.Options), at.now)), &at)
-		e.clock, e.expiring = &svc.state.Clock, at.expiringByGroup[g.ID]
+		e.expiring = at.expiringByGroup[g.ID]
 		e.group, e.inCluster = g.Name, svc.engine.Replica != nil
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)

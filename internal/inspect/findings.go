@@ -98,7 +98,8 @@ func (e *evidence) groupPaused([]Finding) *Finding {
 	f := &Finding{Cause: CausePaused, Severity: SeverityProblem, Messages: e.lag, Until: e.pauseEnd}
 	f.Summary, f.Remedy = "The group is paused on this queue until somebody resumes it. ", "Resume the group."
 	if e.pauseEnd != 0 {
-		f.Summary = fmt.Sprintf("The group is paused on this queue until %s, which is in %s. ", instant(e.clock.Wall(e.pauseEnd)), span(e.pauseEnd-e.now))
+		f.Summary = fmt.Sprintf("The group is paused on this queue for another %s. ",
+			span(max(e.pauseEnd-e.now, state.Second)))
 		f.Remedy = "Resume the group, or wait for the pause to end."
 	}
 	f.Summary += e.waiting()
@@ -191,10 +192,10 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 		f.Summary = fmt.Sprintf("Partition %q has had %s and is retrying the message at offset %d.",
 			*f.Partition, count(charged, "failure"), s.head)
 		if failure.Text != "" {
-			f.Summary += fmt.Sprintf(" Its last error was %q.", failure.Text)
+			f.Summary += fmt.Sprintf(" Its last error was %s.", quoteError(failure.Text))
 		}
 	} else {
-		reason := fmt.Sprintf("%s with the error %q", agree(f.Count, "", ", most recently"), failure.Text)
+		reason := fmt.Sprintf("%s with the error %s", agree(f.Count, "", ", most recently"), quoteError(failure.Text))
 		if failure.Text == "" {
 			reason = ", and the worker gave no error text"
 		}
@@ -434,8 +435,12 @@ func (e *evidence) startedLate([]Finding) *Finding {
 		f.Partition = new(p.Name)
 	}
 	them := agree(t.messages, "it", "them")
-	f.Summary = fmt.Sprintf("The group starts at %s, after %s in %s had been pushed, so it will not receive %s.",
-		instant(e.clock.Wall(e.start)), count(t.messages, "stored message"), count(t.partitions, "partition"), them)
+	start := "starts in " + span(e.start-e.now)
+	if e.start <= e.now {
+		start = "started " + span(e.now-e.start) + " ago"
+	}
+	f.Summary = fmt.Sprintf("The group %s, after %s in %s had been pushed, so it will not receive %s.",
+		start, count(t.messages, "stored message"), count(t.partitions, "partition"), them)
 	f.Remedy = fmt.Sprintf("If it should process %s, seek the group to the beginning. A new group gets earlier messages only if its first pop sends subscriptionMode=all.", them)
 	if e.delivered {
 		f.Remedy += " The seek also repeats the messages that the group has completed."
@@ -460,7 +465,7 @@ func (e *evidence) retryDelayed([]Finding) *Finding {
 		"Wait. If the delay is too long, lower the delayMs that the worker sends with its ack.")
 	if row := e.rows[&e.retryDelay]; row != nil && row.Failure.Text != "" {
 		f.Error = row.Failure.Text
-		f.Summary += fmt.Sprintf(" The last error in partition %q was %q.", *f.Partition, f.Error)
+		f.Summary += fmt.Sprintf(" The last error in partition %q was %s.", *f.Partition, quoteError(f.Error))
 		f.Remedy = "If the error does not pass by itself, fix its cause. The worker chooses the delay, with the delayMs of its ack."
 	}
 	return f

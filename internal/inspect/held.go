@@ -100,7 +100,7 @@ func (e *evidence) held(t *heldTally, cause Cause, hold, remedy string) *Finding
 	f, o := e.about(&t.tally, cause, problemIf(cause == CauseKeyPaused && e.heldByKeys())), &t.example.limits
 	f.Key, f.Remedy = new(o.Key), remedy
 	if f.Until != 0 {
-		hold += fmt.Sprintf(" until %s, which is in %s", instant(e.clock.Wall(f.Until)), span(f.Until-e.now))
+		hold += " for another " + span(max(f.Until-e.now, state.Second))
 	}
 	subject, whose := fmt.Sprintf("Key %q", o.Key), ""
 	switch limited := cause != CauseKeyPaused; {

@@ -95,7 +95,7 @@ func withError(text string) string {
 	if text == "" {
 		return ""
 	}
-	return fmt.Sprintf(", and its last error was %q", text)
+	return ", and its last error was " + quoteError(text)
 }
 
 // otherErrors returns a sentence, with a leading space, about the most common errors besides one.
@@ -103,8 +103,9 @@ func (e *evidence) otherErrors(known string) string {
 	byCount := func(x, y string) int { return cmp.Or(cmp.Compare(e.errors[y], e.errors[x]), cmp.Compare(x, y)) }
 	var quoted []string
 	for _, text := range slices.SortedFunc(maps.Keys(e.errors), byCount) {
-		if text != known && len(quoted) < listedErrors {
-			quoted = append(quoted, fmt.Sprintf("%q", text))
+		line := quoteError(text)
+		if line != quoteError(known) && !slices.Contains(quoted, line) && len(quoted) < listedErrors {
+			quoted = append(quoted, line)
 		}
 	}
 	if len(quoted) == 0 {

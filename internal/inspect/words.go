@@ -3,7 +3,7 @@ package inspect
 import (
 	"fmt"
 	"strconv"
-	"time"
+	"strings"
 
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
@@ -55,7 +55,14 @@ func span(d int64) string {
 	return "less than a second"
 }
 
-func instant(at int64) string { return time.UnixMicro(at).UTC().Format(time.RFC3339) }
+// quoteError quotes the first line of a worker's error. A stack often follows, which is left to Finding.Error.
+func quoteError(text string) string {
+	line, _, hasMore := strings.Cut(strings.TrimSpace(text), "\n")
+	if hasMore {
+		line = strings.TrimSpace(line) + " …"
+	}
+	return strconv.Quote(line)
+}
 
 // who names a worker in the middle of a sentence.
 func who(c delivery.Caller) string {

@@ -30,6 +30,29 @@ test('a full queue needs attention', async ({ ui, broker }) => {
   await expectEverywhere(ui, 'Full', 'The queue is full');
 });
 
+test('a queue that nobody reads needs attention, as queend why says', async ({ ui, broker }) => {
+  await broker.push('orders', 'p', ['a']);
+  await ui.open();
+  await expect(ui.main).toContainText('1 of 1 queue needs attention');
+  await expect(ui.row('Queues', 'orders')).toContainText('No consumers');
+});
+
+test.describe('in another time zone', () => {
+  test.use({ timezoneId: 'Asia/Tokyo' });
+
+  test('a diagnosis has local times, and a stack with its lines', async ({ ui, broker }) => {
+    await broker.push('orders', 'p', ['a']);
+    await broker.block('orders', 'billing', 'Error: boom\n    at charge (pay.js:3)');
+    await broker.post('consumer-groups/billing/queues/orders/pause', { seconds: 1800 });
+    await ui.open('queues/orders/groups/billing');
+    const card = ui.card('Why is this stuck?');
+    await expect(card).toContainText(/for another 30 minutes.*ends on .* GMT\+9/);
+    await expect(card).toContainText('the error "Error: boom …"');
+    await expect(card.locator('pre')).toContainText('at charge');
+    await expect(card).not.toContainText(/\\n|\dZ/);
+  });
+});
+
 test('a group that has skipped its backlog needs attention', async ({ ui, broker }) => {
   await broker.push('orders', 'p', ['a', 'b']);
   await broker.pop('orders', 'billing', { subscriptionMode: 'new' });

@@ -7,6 +7,7 @@ import { needsAttention } from '../components/badge.js';
 import { button, card, errorText } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { dateTime } from '../lib/format.js';
 import { href } from '../lib/route.js';
 import { may, ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -23,11 +24,22 @@ export function findingsCard(page, at) {
     h('ul', { class: 'findings' }, findings.map((finding) => h('li', { class: finding.severity },
       h('div', {},
         h('p', {}, finding.summary),
-        finding.error?.includes('\n') && errorText(finding.error), // the summary quotes it on one line
+        finding.error?.includes('\n') && errorText(finding.error), // the summary quotes only its first line
+        timeOf(finding),
         finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
       h('div', { class: 'row' }, fixes(at, finding),
         finding.advisesParallel && may('work') &&
           goTo('Change the delivery', href(['queues', at.queue, 'options']))))))));
+}
+
+/**
+ * A summary has only durations, because the broker does not know the reader's time zone.
+ * @param {Finding} finding
+ */
+function timeOf({ cause, since, until }) {
+  if (cause === 'started_late') return since && h('p', { class: 'note' }, `Its start is ${dateTime(since)}.`);
+  const isPause = cause === 'paused' || cause === 'key_paused';
+  return isPause && until && h('p', { class: 'note' }, `The pause ends on ${dateTime(until)}.`);
 }
 
 /**
