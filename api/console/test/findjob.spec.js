@@ -92,3 +92,28 @@ for (const expired of [3, 300]) {
     await expect(ui.main.locator('[data-id=expired]')).toHaveText(expired > 256 ? 'Expired about 300' : 'Expired 3');
   });
 }
+
+/** Returns which of a cell's first and last characters lie inside it. */
+const shownEnds = (td) => {
+  const text = td.querySelector('code').firstChild;
+  const cell = td.getBoundingClientRect();
+  return [0, text.length - 1].map((at) => {
+    const range = new Range();
+    range.setStart(text, at);
+    range.setEnd(text, at + 1);
+    const { left, right } = range.getBoundingClientRect();
+    return left >= cell.left && right <= cell.right;
+  });
+};
+
+for (const [list, table] of [['messages?queue=orders', 'Messages'], ['dead-letters?queue=orders', 'Dead letters']]) {
+  test(`${table} shows the ends of long ids with a common prefix`, async ({ ui, broker }) => {
+    await broker.push('orders', 'p', numbered('tenant/acme/invoice/'.repeat(6), 2));
+    await broker.giveUp('orders', 'billing', 'boom');
+    await ui.open(list);
+    const ids = ui.rows(table).locator('td.name:has(code)');
+    await expect(ids).toHaveText([/0001$/, /0000$/]);
+    expect(await ids.first().evaluate(shownEnds)).toEqual([false, true]);
+    await ui.page.screenshot({path: `/tmp/truth-${table[0]}.png`}); // TEMP
+  });
+}

@@ -5,7 +5,7 @@ import { editor, field, radios } from '../components/form.js';
 import { code, note } from '../components/page.js';
 import { APIError, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, groupName, plural } from '../lib/format.js';
+import { clip, clipID, count, groupName, plural } from '../lib/format.js';
 import { compactJSON, indentedTokens, textOf, withPayload } from '../lib/rawjson.js';
 
 /**
@@ -39,7 +39,7 @@ export function replayLetter(letter) {
   const original = String(letter.data);
   const editable = original.length <= EDITABLE;
   openAction({
-    title: `Replay “${clip(letter.transactionId, 100)}”`,
+    title: `Replay “${clipID(letter.transactionId, 100)}”`,
     fields: [
       editable ? field('Payload', editor('payload', textOf(indentedTokens(original))), 'You can correct it before it is sent.') : note('This payload is too large to edit here.'),
       audience(letter.consumerGroup),
@@ -88,7 +88,7 @@ const outcome = (verb, done, total) => `${verb} ${done < total ? `${count(done)}
 
 /** @param {DeadLetter[]} letters */
 function named(letters) {
-  const ids = letters.slice(0, 3).map(({ transactionId }) => `“${clip(transactionId, 60)}”`).join(', ');
+  const ids = letters.slice(0, 3).map(({ transactionId }) => `“${clipID(transactionId, 60)}”`).join(', ');
   return `${plural(letters.length, 'dead letter')}: ${ids}${letters.length > 3 ? ` and ${letters.length - 3} more` : ''}`;
 }
 

@@ -1,7 +1,7 @@
 // The parts that the views of jobs share.
 
 import { h } from '../lib/dom.js';
-import { clip, count, groupName } from '../lib/format.js';
+import { clip, clipID, count, groupName } from '../lib/format.js';
 import { jobHref, setParams } from '../lib/route.js';
 import { select } from './form.js';
 import { meter } from './meter.js';
@@ -35,7 +35,7 @@ export function jobBadge({ state = 'unknown', cancelRequested }) {
 }
 
 /** @param {Job} job */
-export const jobLink = (job) => link(jobHref(job), code(clip(job.id, 100)));
+export const jobLink = (job) => link(jobHref(job), code(clipID(job.id, 100)));
 
 /**
  * Returns the choice of the group whose jobs a page shows, if there are several.

@@ -1,5 +1,5 @@
 import { h } from '../lib/dom.js';
-import { clip } from '../lib/format.js';
+import { clipID } from '../lib/format.js';
 import { href, messageHref, queueHref } from '../lib/route.js';
 import { badge } from './badge.js';
 import { code, link, when } from './page.js';
@@ -20,7 +20,7 @@ export const messageStatus = ({ queue, status, replayedAs }) => (!replayedAs || 
  * @param {boolean} withQueue
  */
 export const messageTable = (messages, withQueue) => table('Messages', messages, [
-  { title: 'Transaction id', style: 'name', cell: (m) => link(messageHref(m), code(clip(m.transactionId, 100))) },
+  { title: 'Transaction id', style: 'name', cell: (m) => link(messageHref(m), code(clipID(m.transactionId, 100))) },
   withQueue && { title: 'Queue', style: 'name wide', cell: (m) => link(queueHref(m.queue), m.queue) },
   { title: 'Partition', style: 'name wide', cell: (m) => m.partition },
   { title: 'Status', cell: (m) => messageStatus(m) },

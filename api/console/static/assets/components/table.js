@@ -1,5 +1,5 @@
 import { h } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { clipID, count } from '../lib/format.js';
 import { setParams } from '../lib/route.js';
 import { button, note } from './page.js';
 
@@ -20,10 +20,32 @@ import { button, note } from './page.js';
  */
 export function table(label, rows, columns) {
   const shown = columns.filter((column) => column !== false);
+  const cells = rows.map((row) => shown.map(({ cell, style }) => h('td', { class: style }, cell(row))));
+  for (const i of shown.keys()) tellApart(cells.map((row) => row[i]).filter((td) => td.classList.contains('name')));
   return h('div', { class: 'scroll', tabindex: 0, role: 'group', 'aria-label': label },
     h('table', {},
       h('thead', {}, h('tr', {}, shown.map(({ title, style, help }) => h('th', { scope: 'col', class: style, title: help }, title)))),
-      h('tbody', {}, rows.map((row) => tableRow(shown.map(({ cell, style }) => h('td', { class: style }, cell(row))))))));
+      h('tbody', {}, cells.map(tableRow))));
+}
+
+/** How many characters of a name the narrowest column shows. */
+const ALWAYS_SHOWN = 10;
+
+/**
+ * Lets a column that is too narrow for its names cut off their starts, if they differ more at their ends.
+ * @param {HTMLElement[]} cells
+ */
+function tellApart(cells) {
+  const names = cells.map((td) => td.textContent);
+  const starts = new Set(names.map((name) => name.slice(0, ALWAYS_SHOWN)));
+  const ends = new Set(names.map((name) => name.slice(-ALWAYS_SHOWN)));
+  for (const [i, td] of cells.entries()) {
+    if (names[i].length <= ALWAYS_SHOWN) continue;
+    td.title = clipID(names[i], 1000);
+    if (ends.size <= starts.size) continue;
+    td.classList.add('by-end');
+    td.append(h('bdi', { dir: 'ltr' }, [...td.childNodes]));
+  }
 }
 
 /**

@@ -5,7 +5,7 @@ import { card, code, link, note, when } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { cursorPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
-import { clip, groupName } from '../lib/format.js';
+import { clipID, groupName } from '../lib/format.js';
 import { jobHref, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
@@ -51,7 +51,7 @@ const ID_BYTES = 512;
  */
 function jobTarget(at, details) {
   const { id = '' } = /** @type {{id?: string}} */ (details ?? {});
-  const label = code(clip(id, 100));
+  const label = code(clipID(id, 100));
   return new Blob([id]).size < ID_BYTES - 3 ? link(jobHref({ ...at, id }), label) : label;
 }
 

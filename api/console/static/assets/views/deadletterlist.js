@@ -10,7 +10,7 @@ import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
 import { Ticks } from '../components/ticks.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, dateTime, groupName, groupNamed, plural } from '../lib/format.js';
+import { clipID, count, dateTime, groupName, groupNamed, plural } from '../lib/format.js';
 import { href, messageHref, setParams } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { refreshAll, Source } from '../lib/source.js';
@@ -57,9 +57,14 @@ export function lettersCard(page, queue) {
         may('work') && {
           title: ticks.box(messages, 'Select this page'),
           style: 'tick',
-          cell: (l) => ticks.box([l], `Select ${clip(l.transactionId, 100)}`),
+          cell: (l) => ticks.box([l], `Select ${clipID(l.transactionId, 100)}`),
         },
-        { title: 'Transaction id', style: 'name', cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) }, code(clip(l.transactionId, 100))) },
+        {
+          title: 'Transaction id',
+          style: 'name',
+          cell: (l) => h('button', { class: 'plain', type: 'button', onclick: () => showLetter(l) },
+            code(clipID(l.transactionId, 100))),
+        },
         { title: 'Partition', style: 'name wide', cell: (l) => l.partition },
         { title: 'Group', style: 'name wide', cell: (l) => groupName(l.consumerGroup) },
         { title: 'Error', style: 'fill wide', cell: (l) => errorStart(l.lastError ? `${l.errorMessage}: ${l.lastError}` : l.errorMessage) },
@@ -89,7 +94,7 @@ const isNarrowed = (filter) => Object.entries(filter).some(([name, value]) => na
 
 /** @param {DeadLetter} l */
 function showLetter(l) {
-  const title = `Dead letter “${clip(l.transactionId, 100)}”`;
+  const title = `Dead letter “${clipID(l.transactionId, 100)}”`;
   const dialog = openDialog(title, h('div', { class: 'stack' },
     h('h2', {}, title),
     facts([

@@ -9,7 +9,7 @@ import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, duration, jobCounts, plural, upcoming } from '../lib/format.js';
+import { clipID, count, duration, jobCounts, plural, upcoming } from '../lib/format.js';
 import { href, messageHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -73,7 +73,8 @@ function nextMessage(p) {
   ].filter(Boolean).join(' · ');
   return [
     h('span', { class: 'line', title: details },
-      p.head && link(messageHref({ ...p.head, partitionId: p.partitionId }), code(clip(p.head.transactionId, 40))), ' ', note(details)),
+      p.head && link(messageHref({ ...p.head, partitionId: p.partitionId }), code(clipID(p.head.transactionId, 40))),
+      ' ', note(details)),
     p.retryCount > 0 && p.lastError && errorStart(p.lastError),
   ];
 }

@@ -7,7 +7,7 @@ import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, dateTime, duration, groupName, relative, upcoming } from '../lib/format.js';
+import { clip, clipID, count, dateTime, duration, groupName, relative, upcoming } from '../lib/format.js';
 import { groupsOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
 import { compactJSON } from '../lib/rawjson.js';
 import { groupHref, href, jobsHref, messageHref, queueHref } from '../lib/route.js';
@@ -43,7 +43,7 @@ export function jobView(page, queue, id) {
   const list = jobsHref(queue, { group: page.params.get('group') });
   return [
     pageHead({
-      title: clip(id, 100),
+      title: clipID(id, 100),
       trail: [['Overview', href([])], [queue, queueHref(queue)], ['Jobs', list]],
       beside: source.extra(({ job }) => job.state && [jobBadge(job), note(JOB_STATES[job.state]?.[2])]),
       actions: [

@@ -12,7 +12,7 @@ import { sentence } from '../components/states.js';
 import { actionsTitle, PAGE, table } from '../components/table.js';
 import { APIError } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, dateTime, duration, NONE, plural } from '../lib/format.js';
+import { clip, clipID, count, dateTime, duration, NONE, plural } from '../lib/format.js';
 import { paramsOf, UNFINISHED } from '../lib/jobs.js';
 import { childrenOf, isStep, isUnusedEvent, journalReader, timelineOf } from '../lib/journal.js';
 import { jobHref } from '../lib/route.js';
@@ -129,7 +129,7 @@ function runCard({ state = '' }, timeline, parent) {
   return card('Workflow', null, facts([
     ['Waits for', open.length > 0 ? waits : null],
     ['Unused events', unused > 0 ? count(unused) : null],
-    ['Parent', parent && [link(jobHref(parent), code(clip(parent.id, 100))), ' ', note(`in ${parent.queue}`)]],
+    ['Parent', parent && [link(jobHref(parent), code(clipID(parent.id, 100))), ' ', note(`in ${parent.queue}`)]],
   ]));
 }
 
@@ -230,7 +230,7 @@ function childrenCard({ rows, unread }, list) {
         `${JOB_STATES[state][0]} ${count(inState(state).length)}`)),
       unread > 0 && note(`and ${plural(unread, 'more unfinished job')}`)),
     table('Children', shown, [
-      { title: 'Id', style: 'name', cell: ({ queue, id }) => link(jobHref({ queue, id }), code(clip(id, 100))) },
+      { title: 'Id', style: 'name', cell: ({ queue, id }) => link(jobHref({ queue, id }), code(clipID(id, 100))) },
       { title: 'Queue', style: 'name wide', cell: ({ queue }) => queue },
       { title: 'State', cell: jobBadge },
       { title: 'Result or error', style: 'fill wide', cell: valueCell },

@@ -7,7 +7,7 @@ import { empty } from '../components/states.js';
 import { table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, dateTime, groupName, relative, upcoming } from '../lib/format.js';
+import { clip, clipID, dateTime, groupName, relative, upcoming } from '../lib/format.js';
 import { groupHref, href, jobHref, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
@@ -24,7 +24,9 @@ export function messageView(page, pid, txn) {
   const source = new Source(page, (signal) => get('/api/v1/messages/{pid}/{txn}', { pid, txn, offset: page.params.get('offset') }, signal), 5);
   const traces = new Source(page, (signal) => get('/api/v1/traces/{pid}/{txn}', { pid, txn, limit: TRACES }, signal), 5);
   return [
-    pageHead({ title: clip(txn, 100), trail: [['Messages', href(['messages'])]], beside: source.extra(messageStatus) }),
+    pageHead({
+      title: clipID(txn, 100), trail: [['Messages', href(['messages'])]], beside: source.extra(messageStatus),
+    }),
     source.view((m) => h('div', { class: 'columns top' },
       card('Payload', m.isEncrypted && note('Encrypted on disk'), payloadView(m.payload, m.id)),
       h('div', { class: 'stack' }, card('Message', null, details(m)), groupsCard(m), headersCard(m)))),

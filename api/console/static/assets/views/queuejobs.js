@@ -10,7 +10,7 @@ import { actionsTitle, cursorPager, PAGE, table } from '../components/table.js';
 import { Ticks } from '../components/ticks.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, NONE } from '../lib/format.js';
+import { clip, clipID, count, NONE } from '../lib/format.js';
 import { DEFAULT_PARTITION, groupsOf, keyOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
 import { href, jobsHref, setParams } from '../lib/route.js';
 import { may } from '../lib/session.js';
@@ -69,7 +69,7 @@ export function jobsTab(page, queue) {
           open.length > 0 && {
             title: ticks.box(open, 'Select this page'),
             style: 'tick',
-            cell: (job) => open.includes(job) && ticks.box([job], `Select ${clip(job.id, 100)}`),
+            cell: (job) => open.includes(job) && ticks.box([job], `Select ${clipID(job.id, 100)}`),
           },
           ...columns(state, jobs, payloads),
           (open.length > 0 || jobs.some((job) => job.cancelRequested)) && {
