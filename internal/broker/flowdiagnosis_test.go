@@ -31,7 +31,8 @@ func TestFL33_AKeyWithoutTokensIsHeldUntilTheNextOne(t *testing.T) {
 	next := r.now + 10*state.Minute
 	r.pass(5 * state.Minute)
 	r.wantStandings(inspect.GroupPartitionsQuery{State: "rate_limited"}, "a/1:1:rate_limited a/2:1:rate_limited")
-	f := r.wantFindings("", "rate_limited:notice", `Key "a" is held by its rate of 1 message in 600 seconds until 20`)
+	f := r.wantFindings("", "rate_limited:notice",
+		`Key "a" is held by its rate of 1 message in 600 seconds for another 5 minutes`)
 	assert.Assert(t, *f.Key == "a" && f.Messages == 2 && f.Until > next-state.Millisecond && f.Until < next+state.Millisecond, "%+v", f)
 	r.wantGroupStatus("flowing")
 
@@ -109,7 +110,7 @@ func TestFL33_TheGroupsRateHoldsEveryKey(t *testing.T) {
 	r.pushKey("a", 1)
 	r.pushKey("b", 2)
 	r.pop(9).want("a").ack("a=completed")
-	r.wantFindings("", "rate_limited:notice", `Delivery is held by the group's rate of 1 message a second until`)
+	r.wantFindings("", "rate_limited:notice", `Delivery is held by the group's rate of 1 message a second for another`)
 	r.wantWorkable(0)
 	r.pass(2 * state.Second)
 	r.wantFindings("", "rate_limited:notice", `the group's rate of 1 message a second a moment ago`)
@@ -130,7 +131,8 @@ func TestFL33_OfTwoEmptyBucketsTheOneThatFillsLastIsNamed(t *testing.T) {
 			assert.Assert(t, !strings.Contains(r.wantFindings("", "rate_limited:notice", "").Summary, "restart"))
 			r.reopen()
 			f := r.wantFindings("", "rate_limited:notice", want)
-			assert.Assert(t, strings.Contains(f.Summary, "in 36 seconds") && strings.Contains(f.Summary, "after a restart"), f.Summary)
+			assert.Assert(t, strings.Contains(f.Summary, "for another 36 seconds"), f.Summary)
+			assert.Assert(t, strings.Contains(f.Summary, "after a restart"), f.Summary)
 			byKey := policy.Rate == fast
 			assert.Equal(t, f.Key != nil, byKey)
 			assert.Equal(t, strings.Contains(f.Summary, "of this and other keys"), byKey)

@@ -97,7 +97,7 @@ func TestWhySaysUntilWhenAKeyIsHeldByItsRate(t *testing.T) {
 	s := withBacklog(t)
 	s.do("group flow g q -key-rate 1 -key-per 1h")
 	s.do("pop q -group g -ack")
-	s.contains(s.do("why q"), `notice: Partition "p" is held by its rate of 1 message in 3,600 seconds until 20`,
+	s.contains(s.do("why q"), `notice: Partition "p" is held by its rate of 1 message in 3,600 seconds for another`,
 		"for another 60 minutes", "queend group keys g q", "queend group flow g q")
 	s.contains(s.do("group show g q -state rate_limited"), "rate_limited")
 }
