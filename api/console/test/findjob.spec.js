@@ -114,6 +114,5 @@ for (const [list, table] of [['messages?queue=orders', 'Messages'], ['dead-lette
     const ids = ui.rows(table).locator('td.name:has(code)');
     await expect(ids).toHaveText([/0001$/, /0000$/]);
     expect(await ids.first().evaluate(shownEnds)).toEqual([false, true]);
-    await ui.page.screenshot({path: `/tmp/truth-${table[0]}.png`}); // TEMP
   });
 }
