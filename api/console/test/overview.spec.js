@@ -34,7 +34,7 @@ test('the worst queue is first, and leads to the group that is stuck', async ({ 
   await expect(ui.column('Queues')).toHaveText(['orders', 'mail']);
   await expect(ui.value('Backlog')).toHaveText('4');
   await expect(ui.value('Dead letters')).toHaveText('2');
-  await expect(ui.main).toContainText('1 of 2 queues needs attention');
+  await expect(ui.main).toContainText('2 of 2 queues need attention');
   await ui.link('billing: see why').click();
   await expect(ui.card('Why is this stuck?')).toContainText('card declined');
 });
