@@ -60,7 +60,8 @@ test('a key at its rate says until when, and an override frees it', async ({ ui,
   await broker.push('mail', 'acme/1', ['a1', 'a2', 'a3']);
   await broker.consume('mail', 'mailer');
   await ui.open(MAILER);
-  await expect(ui.card('Is anything stuck?')).toContainText(/Key "acme" is held by its rate of 1 message in 3,600 seconds for another/);
+  await expect(ui.card('Is anything stuck?'))
+    .toContainText(/Key "acme" is held by its rate of 1 message in 3,600 seconds for another/);
   await expect(ui.row('Partitions', 'acme/1')).toContainText('At its rate');
   await expect(ui.row('Keys', 'acme')).toContainText(/At its rate ends in \d+ min/);
 
