@@ -3,9 +3,11 @@
 import { resumeKey } from '../actions/flow.js';
 import { deleteGroup, releaseLease, resumeGroup, seekGroup, skipMessage } from '../actions/group.js';
 import { switchMaintenance } from '../actions/maintenance.js';
+import { needsAttention } from '../components/badge.js';
 import { button, card, errorText } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { dateTime } from '../lib/format.js';
 import { href } from '../lib/route.js';
 import { may, ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -17,15 +19,27 @@ import { holderOf } from './groupworkers.js';
  */
 export function findingsCard(page, at) {
   const source = new Source(page, (signal) => get('/api/v1/consumer-groups/{group}/queues/{queue}/diagnosis', at, signal), 3);
-  return source.view(({ healthy, findings }) => card(healthy ? 'Is anything stuck?' : 'Why is this stuck?', null,
+  return source.view(({ status, findings }) => card(
+    needsAttention(status) ? 'Why is this stuck?' : 'Is anything stuck?', null,
     h('ul', { class: 'findings' }, findings.map((finding) => h('li', { class: finding.severity },
       h('div', {},
         h('p', {}, finding.summary),
-        finding.error?.includes('\n') && errorText(finding.error), // the summary quotes it on one line
+        finding.error?.includes('\n') && errorText(finding.error), // the summary quotes only its first line
+        timeOf(finding),
         finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
       h('div', { class: 'row' }, fixes(at, finding),
         finding.advisesParallel && may('work') &&
           goTo('Change the delivery', href(['queues', at.queue, 'options']))))))));
+}
+
+/**
+ * A summary has only durations, because the broker does not know the reader's time zone.
+ * @param {Finding} finding
+ */
+function timeOf({ cause, since, until }) {
+  if (cause === 'started_late') return since && h('p', { class: 'note' }, `Its start is ${dateTime(since)}.`);
+  const isPause = cause === 'paused' || cause === 'key_paused';
+  return isPause && until && h('p', { class: 'note' }, `The pause ends on ${dateTime(until)}.`);
 }
 
 /**
