@@ -95,7 +95,7 @@ func withError(text string) string {
 	if text == "" {
 		return ""
 	}
-	return fmt.Sprintf(", and its last error was %q", text)
+	return ", and its last error was " + quoteError(text)
 }
 
 // otherErrors returns a sentence, with a leading space, about the most common errors besides one.
@@ -103,8 +103,9 @@ func (e *evidence) otherErrors(known string) string {
 	byCount := func(x, y string) int { return cmp.Or(cmp.Compare(e.errors[y], e.errors[x]), cmp.Compare(x, y)) }
 	var quoted []string
 	for _, text := range slices.SortedFunc(maps.Keys(e.errors), byCount) {
-		if text != known && len(quoted) < listedErrors {
-			quoted = append(quoted, fmt.Sprintf("%q", text))
+		line := quoteError(text)
+		if line != quoteError(known) && !slices.Contains(quoted, line) && len(quoted) < listedErrors {
+			quoted = append(quoted, line)
 		}
 	}
 	if len(quoted) == 0 {
@@ -163,6 +164,7 @@ func (e *evidence) jobRunning([]Finding) *Finding {
 	}
 	job := t.example.jobs.running
 	f, subject := e.aboutJob(t, CauseJobRunning, job)
+	f.Severity = problemIf(e.hangs())
 	f.Worker, f.Lease, f.Since = e.runningOwner, job.Lease, job.Claimed
 	f.Summary = fmt.Sprintf("%s has been leased to %s for %s. The lease ends in %s unless it is extended.",
 		subject, who(f.Worker), span(e.now-job.Claimed), span(job.Until-e.now))
@@ -179,6 +181,10 @@ func (e *evidence) runLimitAdvice(received bool) string {
 		return wait + "If its worker is gone, it is delivered again when its visibility timeout ends."
 	case limit > 0:
 		return wait + "The queue's maxRunSeconds fails it once it has run for " + span(limit*state.Second) + "."
+	}
+	if e.hangs() {
+		return "Check whether the job hangs. Set the queue's maxRunSeconds above what any job needs, " +
+			"and the broker fails and retries those that run for longer."
 	}
 	return wait + "To fail and retry a job that hangs, set the queue's maxRunSeconds above what any job needs."
 }
@@ -223,7 +229,7 @@ var inLine = []Cause{
 func (e *evidence) adviseParallel(found []Finding) {
 	i := slices.IndexFunc(found, func(f Finding) bool {
 		lacksWorkers := f.Cause == CauseWorkersBehind && f.Partitions > 1
-		if !slices.Contains(inLine, f.Cause) || lacksWorkers {
+		if !slices.Contains(inLine, f.Cause) || lacksWorkers || f.Partition == nil {
 			return false
 		}
 		_, pooled := state.JobPool(*f.Partition)

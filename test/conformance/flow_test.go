@@ -64,6 +64,7 @@ func TestFL11_AKeyEndsAtTheFirstSeparator(t *testing.T) {
 	e.take(2)
 	page := e.get(e.path+"/keys?limit=1").obj(http.StatusOK).is("next", "a")
 	page.list("keys")[0].is("key", "a", "leased", 1, "ready", 0, "tokens", nil, "heldBy", nil)
+	e.get(e.path+"/keys/a").obj(http.StatusOK).is("key", "a", "leased", 1)
 	e.get(e.path+"/keys?after=a").obj(http.StatusOK).is("next", nil).list("keys")[0].is("key", "whole")
 }
 
@@ -80,6 +81,28 @@ func TestFL12_ABadPolicyIsRefusedByName(t *testing.T) {
 	e.get(e.path).obj(http.StatusOK).is("concurrency", 7)
 	e.del(e.path).obj(http.StatusOK).is("existed", true)
 	e.post(e.path+"/keys/a/pause", "").obj(http.StatusConflict).is("code", "no_flow_policy")
+}
+
+func TestFL12_ASeparatorThatWouldFreeKeysIsRefused(t *testing.T) {
+	e := withFlow(t, "")
+	refused := func(policy, keys string) {
+		t.Helper()
+		text := e.do("PUT", e.path, policy).obj(http.StatusConflict).is("code", "conflict").str("error")
+		if !strings.Contains(text, ": "+keys+";") {
+			t.Errorf("%s: %q does not name %s", policy, text, keys)
+		}
+	}
+	e.put("/keys/a-1", `{"weight":2}`)
+	e.post(e.path+"/keys/b-1/pause", "").want(http.StatusOK)
+	refused(`{"keySeparator":"-"}`, `"a-1", "b-1"`)
+	e.fill("b-1", 2)
+	e.limited(popPath(e.q, all(e.g)))
+	refused(`{}`, `"b-1"`)
+	e.put("", `{"keySeparator":"/","concurrency":5}`)
+	e.post(e.path+"/keys/b-1/resume", "").want(http.StatusOK)
+	e.put("", `{}`)
+	e.del(e.path + "/keys/a-1").want(http.StatusOK)
+	e.put("", `{"keySeparator":"-"}`)
 }
 
 func TestFL12_APolicyCanBeSentBackAsItWasRead(t *testing.T) {

@@ -60,7 +60,8 @@ test('a key at its rate says until when, and an override frees it', async ({ ui,
   await broker.push('mail', 'acme/1', ['a1', 'a2', 'a3']);
   await broker.consume('mail', 'mailer');
   await ui.open(MAILER);
-  await expect(ui.card('Is anything stuck?')).toContainText(/Key "acme" is held by its rate of 1 message in 3,600 seconds until 20/);
+  await expect(ui.card('Is anything stuck?'))
+    .toContainText(/Key "acme" is held by its rate of 1 message in 3,600 seconds for another/);
   await expect(ui.row('Partitions', 'acme/1')).toContainText('At its rate');
   await expect(ui.row('Keys', 'acme')).toContainText(/At its rate ends in \d+ min/);
 
@@ -134,4 +135,29 @@ test('a parallel queue gets the options of the command, and an existing queue st
   await ui.confirm('Create');
   expect(await broker.options('jobs')).toEqual({ ...(await broker.options('by-command')), delivery: 'parallel' });
   expect((await broker.options('mail')).delivery).toBeUndefined();
+});
+
+test('a separator that would free a paused key is refused, with its name', async ({ ui, broker }) => {
+  ui.expectFailures(409);
+  await broker.setFlow('mail', 'mailer', {});
+  await broker.post(`${FLOW}/keys/acme%2Feu/pause`);
+  await broker.push('mail', 'acme/eu', ['held']);
+  await ui.open(MAILER);
+  await ui.button('Edit the policy').click();
+  await ui.dialog.getByLabel('Key separator').fill('/');
+  await ui.button('Save', ui.dialog).click();
+  await expect(ui.dialog).toContainText('would stop applying: "acme/eu"');
+  expect(await broker.consume('mail', 'mailer')).toEqual([]);
+});
+
+test('a key is overridden without a policy, and without the spaces around its name', async ({ ui, broker }) => {
+  await broker.push('mail', 'acme', ['a1', 'a2', 'a3']);
+  await ui.open(MAILER);
+  await ui.button('Override a key').click();
+  await ui.dialog.getByLabel('Key', { exact: true }).fill('acme ');
+  await ui.dialog.getByLabel('Messages').fill('1');
+  await ui.dialog.getByLabel('Per seconds').fill('3600');
+  await expect(ui.dialog).toContainText('also sets one without limits');
+  await ui.confirm('Save');
+  expect((await broker.get(`${FLOW}/keys/acme`)).override).toEqual({ rate: HOURLY });
 });

@@ -42,10 +42,10 @@ test('the form has every option that has an effect, and saves each', async ({ ui
 
 test('the preview changes nothing, and only what was edited is saved', async ({ ui, page, broker }) => {
   await page.getByLabel('Retries', { exact: true }).fill('2');
+  await broker.configure('orders', { leaseTime: 11 });
   await ui.button('Review the changes').click();
   await expect(ui.rows('Changes').getByRole('cell')).toHaveText(['Retries', '7 times', '2 times']);
   expect((await broker.options('orders')).retryLimit).toBe(7);
-  await broker.configure('orders', { leaseTime: 11 });
   await ui.confirm('Save');
   expect(await broker.options('orders')).toMatchObject({ retryLimit: 2, leaseTime: 11 });
 });
@@ -74,4 +74,21 @@ test('keeping results for less time warns, and 0 counts as a day', async ({ ui, 
     expect((await broker.options('orders')).resultRetentionSeconds ?? 0).toBe(seconds);
     await ui.open('queues/orders/options');
   }
+});
+
+test('unsaved changes outlast a change of tab, and stay with their queue', async ({ ui, page, broker }) => {
+  const retries = page.getByLabel('Retries', { exact: true });
+  await broker.configure('mail', { retryLimit: 5 });
+  await retries.fill('2');
+  await ui.link('Partitions').click();
+  await ui.open('queues/mail/options');
+  await expect(retries).toHaveValue('5');
+  await ui.open('queues/orders/options');
+  await expect(retries).toHaveValue('2');
+  await ui.button('Review the changes').click();
+  await ui.confirm('Save');
+  await broker.configure('orders', { retryLimit: 9 });
+  await ui.link('Partitions').click();
+  await ui.link('Options').click();
+  await expect(retries).toHaveValue('9');
 });

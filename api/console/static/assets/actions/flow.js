@@ -1,11 +1,25 @@
 // The dialogs that change a flow policy and its keys.
 
-import { openAction } from '../components/dialog.js';
-import { checkbox, field, input, radios } from '../components/form.js';
-import { call, send } from '../lib/api.js';
+import { openAction, PartialFailure } from '../components/dialog.js';
+import { checkbox, field, input, nameInput, radios } from '../components/form.js';
+import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { groupName } from '../lib/format.js';
+import { count, groupName, plural } from '../lib/format.js';
 import { PAUSE_LENGTHS, simplePlan } from './group.js';
+
+/** @param {number} seconds */
+const period = (seconds) => (seconds === 1 ? 'a second' : `in ${count(seconds)} s`);
+
+/**
+ * Returns "" if there are no limits.
+ * @param {KeyLimits} limits
+ */
+export const describeLimits = ({ rate, concurrency, weight, lifted = [] }) => [
+  rate && `${plural(rate.messages, 'message')} ${period(rate.perSeconds)}, burst ${count(rate.burst)}`,
+  concurrency && `concurrency ${count(concurrency)}`,
+  ...lifted.map((limit) => `unlimited ${limit}`),
+  weight && `weight ${count(weight)}`,
+].filter(Boolean).join(' · ');
 
 /**
  * Returns the fields for a set of limits.
@@ -59,8 +73,8 @@ export const editPolicy = (at, flow) => openAction({
   ],
   confirm: 'Save',
   plan(values) {
-    const request = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at,
-      { keySeparator: values.keySeparator || undefined, ...limitsOf(values, ''), perKey: limitsOf(values, 'key-') });
+    const request = basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at,
+      { keySeparator: values.keySeparator || undefined, ...limitsOf(values, ''), perKey: limitsOf(values, 'key-') }));
     return {
       effect: 'The keys take turns within these limits, from the next pop on. ' +
         'Concurrency counts leased jobs and ordered partitions. No lease ends, and nothing is dropped.',
@@ -73,27 +87,78 @@ export const editPolicy = (at, flow) => openAction({
   },
 });
 
-/** @param {GroupOnQueue} at */
-export const removePolicy = (at) => openAction({
+/**
+ * @param {GroupOnQueue} at
+ * @param {Flow} flow
+ */
+export const removePolicy = (at, flow) => openAction({
   title: `Remove the flow policy of “${groupName(at.group)}”`,
   confirm: 'Remove',
   danger: true,
   plan: () => simplePlan(
     'This also removes the overrides and pauses of all keys. The workers get the held messages at once.',
-    call('delete', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at),
+    basedOn(flow, call('delete', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at)),
     'The flow policy is removed.'),
 });
 
+/** @typedef {{key: string, request: Call, done: string}} OverrideSave */
+
+/**
+ * Returns the plan of an override for a group that has no policy, which it needs.
+ * @param {GroupOnQueue} at
+ * @param {Flow} flow
+ * @param {OverrideSave} save
+ */
+function planWithFirstPolicy(at, flow, { key, request, done }) {
+  const policy = basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at, {}));
+  const override = basedOn({}, request);
+  return {
+    effect: 'The group has no flow policy, so this also sets one without limits, under which each partition is a key ' +
+      `and the keys take turns. These limits apply to the partition “${key}”. ` +
+      'For a customer with several partitions, set a policy with a key separator first.',
+    calls: request.body === '{}' ? [] : [policy, override],
+    async run() {
+      await send(policy);
+      await send(override).catch((error) => {
+        throw new PartialFailure(`The policy is set, but saving the override has failed: ${error.message}`, null);
+      });
+      return done;
+    },
+  };
+}
+
+/**
+ * Returns the plan of an override, which depends on the one that the key has now.
+ * @param {GroupOnQueue} at
+ * @param {FlowKey | undefined} listed the key as the form shows it
+ * @param {OverrideSave} save
+ */
+async function planOverride(at, listed, { key, request, done }) {
+  const seen = await get('/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key });
+  const present = describeLimits(seen.override ?? {});
+  if (listed && present !== describeLimits(listed.override ?? {})) {
+    throw new Error('The override has changed. Close this dialog to see the present one');
+  }
+  const effect = present
+    ? `This replaces the override that “${key}” has: ${present}. With all fields empty, it has none.`
+    : `“${key}” has no override yet.`;
+  return {
+    ...simplePlan(`${effect} The limits of the whole group still apply.`, basedOn(seen, request), done),
+    danger: !listed && present !== '',
+  };
+}
+
 /**
  * @param {GroupOnQueue} at
+ * @param {Flow} flow
  * @param {FlowKey} [listed] without it, the dialog asks for a key
  */
-export function overrideKey(at, listed) {
+export function overrideKey(at, flow, listed) {
   const override = listed?.override ?? {};
   openAction({
     title: listed ? `Override the limits of “${listed.key}”` : 'Override the limits of a key',
     fields: [
-      !listed && field('Key', input('key', { required: true })),
+      !listed && field('Key', nameInput('key', { required: true })),
       limitFields('Its own limits', '', override, { unset: 'As the policy', weight: 'As the policy' }),
       h('div', {},
         checkbox('liftRate', 'No rate for this key', override.lifted?.includes('rate')),
@@ -105,11 +170,10 @@ export function overrideKey(at, listed) {
       if (!listed && !key) return { calls: [], run: async () => '' };
       const { concurrency, rate, weight } = limitsOf(values, '');
       if ((values.liftRate && rate) || (values.liftConcurrency && concurrency)) throw new Error('Set a limit or lift it, but not both');
-      return simplePlan(
-        `This replaces any override that “${key}” has. With all fields empty, it has none. The limits of the whole group still apply.`,
-        call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
-          { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight }),
-        `The limits of “${key}” are saved.`);
+      const request = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys/{key}', { ...at, key },
+        { concurrency: values.liftConcurrency ? null : concurrency, rate: values.liftRate ? null : rate, weight });
+      const save = { key, request, done: `The limits of “${key}” are saved.` };
+      return flow.leased === undefined ? planWithFirstPolicy(at, flow, save) : planOverride(at, listed, save);
     },
   });
 }

@@ -1,7 +1,7 @@
 // The jobs of a queue by their state, with actions on one or on a selection.
 
 import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
-import { input, valuesOf } from '../components/form.js';
+import { nameInput, valuesOf } from '../components/form.js';
 import { groupChooser, JOB_STATES, jobBadge, jobLink, progressView } from '../components/job.js';
 import { button, card, code, errorStart, note, when, whenDue } from '../components/page.js';
 import { payloadLine } from '../components/payload.js';
@@ -10,7 +10,7 @@ import { actionsTitle, cursorPager, PAGE, table } from '../components/table.js';
 import { Ticks } from '../components/ticks.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, NONE } from '../lib/format.js';
+import { clip, clipID, count, NONE } from '../lib/format.js';
 import { DEFAULT_PARTITION, groupsOf, keyOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
 import { href, jobsHref, setParams } from '../lib/route.js';
 import { may } from '../lib/session.js';
@@ -69,7 +69,7 @@ export function jobsTab(page, queue) {
           open.length > 0 && {
             title: ticks.box(open, 'Select this page'),
             style: 'tick',
-            cell: (job) => open.includes(job) && ticks.box([job], `Select ${clip(job.id, 100)}`),
+            cell: (job) => open.includes(job) && ticks.box([job], `Select ${clipID(job.id, 100)}`),
           },
           ...columns(state, jobs, payloads),
           (open.length > 0 || jobs.some((job) => job.cancelRequested)) && {
@@ -129,8 +129,21 @@ function idForm(queue) {
   }
   const label = 'Find a job by its id';
   const form = h('form', { class: 'row filters', onsubmit },
-    input('id', { type: 'search', required: true, 'aria-label': label, placeholder: label }));
+    nameInput('id', { type: 'search', required: true, 'aria-label': label, placeholder: label }));
   return form;
+}
+
+/** The broker checks this many jobs in each of these states, and estimates a larger count (J9). */
+const [VERIFIED, ESTIMATED] = [256, ['failed', 'expired', 'cancelled']];
+
+/**
+ * Returns the words that go before a count if the counts are partial.
+ * @param {string} state
+ * @param {number} n
+ */
+function doubtOf(state, n) {
+  if (SAMPLED.includes(state)) return 'at least ';
+  return ESTIMATED.includes(state) && n > VERIFIED ? 'about ' : '';
 }
 
 /**
@@ -146,10 +159,10 @@ function stateTabs({ params }, queue, { counts = {}, countsPartial }) {
   return h('nav', { class: 'tabs job-states', 'aria-label': 'States' }, shown.map((state) => {
     const [label, tone, title] = JOB_STATES[state];
     const n = counts[state] ?? 0;
-    const atLeast = countsPartial && SAMPLED.includes(state) ? 'at least ' : '';
+    const doubt = countsPartial ? doubtOf(state, n) : '';
     const props = { href: jobsHref(queue, { state, group: params.get('group') }), title, 'data-id': state };
     return h('a', { ...props, 'aria-current': state === current && 'page' },
-      label, ' ', h('span', { class: `badge tally ${n > 0 ? tone : 'none'}` }, atLeast + count(n)));
+      label, ' ', h('span', { class: `badge tally ${n > 0 ? tone : 'none'}` }, doubt + count(n)));
   }));
 }
 
