@@ -34,9 +34,7 @@ func (o flowOp) run(h *harness) (err error) {
 	case q == nil:
 		return wantRefusal("flow", err, engine.CodeNotFound)
 	case o.Policy != nil:
-		must, may := h.m.refusesSeparator(q.flows[o.At.Group], *o.Policy)
-		isAllowedRefusal := may && err != nil
-		if must || isAllowedRefusal {
+		if h.m.refusesSeparator(q.flows[o.At.Group], *o.Policy) {
 			return wantRefusal("flow", err, engine.CodeConflict)
 		}
 		h.m.setFlow(q, o.At.Group, *o.Policy)
@@ -48,19 +46,20 @@ func (o flowOp) run(h *harness) (err error) {
 	return err
 }
 
-// refusesSeparator follows FL12. It does not predict which partitions are ready. f may be nil.
-func (m *model) refusesSeparator(f *mFlow, policy state.FlowPolicy) (must, may bool) {
+// refusesSeparator follows FL12. f may be nil.
+func (m *model) refusesSeparator(f *mFlow, policy state.FlowPolicy) bool {
 	if f == nil || f.policy.KeySeparator == policy.KeySeparator {
-		return false, false
+		return false
 	}
 	next := mFlow{policy: policy}
 	for key := range f.keys {
-		if m.storedKey(f, key) != (mFlowKey{}) && f.keyOf(key) == key {
-			must = must || next.keyOf(key) != key
-			may = f.policy.KeySeparator != ""
+		applies := m.storedKey(f, key) != (mFlowKey{}) && f.keyOf(key) == key
+		keepsPartitions := f.policy.KeySeparator == "" && next.keyOf(key) == key
+		if applies && !keepsPartitions {
+			return true
 		}
 	}
-	return must, may
+	return false
 }
 
 // keyOp replaces the override of a key. Without one it pauses the key, or resumes it if Seconds is negative.

@@ -125,3 +125,51 @@ func TestWF5_NoJobEscapesAnErasureBySuspending(t *testing.T) {
 	r.finishErasure(erasure.ID)
 	assert.Equal(t, r.b.Engine.State.Timers.Len(), 0)
 }
+
+func TestWF7_ACancelDoesNotOutlastTheRetryOfAChildWithChildren(t *testing.T) {
+	r := newStepRig(t)
+	r.settings("p", "delivery=parallel")
+	r.take("q").end("completed", "")
+	r.pushTo("q", "", "parent")
+	r.take("q").awaitChildren(kid("q"))
+	c := r.take("q")
+	r.must(c.tryRecord(childrenOf(kid("p"))))
+	grandchild := r.take("p")
+	c.end("dlq", "")
+	r.runFor(state.Second)
+	r.cancel("", "parent")
+	r.runFor(state.Second)
+	r.retryJob(string(c.held.ID))
+	again := r.take("q")
+	grandchild.end("completed", "")
+	r.runFor(state.Second)
+	more := childrenOf(kid("kids"))
+	more.Name = "more"
+	r.must(again.tryRecord(more))
+	r.take("kids")
+}
+
+func TestWF8_AnExpiredJobDoesNotKeepTheJournalsOfOthers(t *testing.T) {
+	r := newPoolRig(t, "resultRetentionSeconds=3600", "onExpiry=deadLetter", "leaseTime=60")
+	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 30 })
+	w := r.take("q").step("one", "1")
+	for i := range 10 {
+		r.pushTo("q", "", fmt.Sprint(i))
+		var noise []byte
+		for len(noise) < 50<<10 {
+			noise = fmt.Appendf(noise, "%x", r.cfg.Rand.Uint64())
+		}
+		r.take("q").step("large", `"`+string(noise)+`"`).end("completed", "")
+	}
+	w.end("failed", "")
+	r.flushed()
+	r.runFor(3 * state.Hour)
+	r.b.Jobs.EndRuns(engine.Request)
+	r.runFor(2 * state.Minute)
+	r.runFor(2 * state.Minute)
+	r.runFor(3 * state.Hour)
+	r.runFor(2 * state.Minute)
+	if n := r.journalBytes(); n > 1<<10 {
+		t.Errorf("%d bytes are left, runs %d", n, r.b.Engine.State.Runs.Len())
+	}
+}

@@ -203,7 +203,10 @@ func TestOverridesAloneKeepTheFlowPolicy(t *testing.T) {
 	s.apply(exit.OK, flow("{overrides: {b: {weight: 3}}}"))
 	s.contains(s.do("apply -print"), "concurrency: 4", "weight: 2", "weight: 3")
 	s.contains(s.apply(exit.Failure, flow("{overrides: {a/b: {weight: 3}}}")), "nothing was changed", "keySeparator")
-	s.contains(s.apply(exit.OK, flow("{}")), "concurrency from 4 to none")
+	s.contains(s.apply(exit.Failure, flow("{}")), "nothing was changed", `"a" would stop applying`)
+	s.contains(s.apply(exit.OK, flow("{keySeparator: /}")), "concurrency from 4 to none")
+
+	s = newTestBroker(t)
 	s.apply(exit.OK, flow("{overrides: {a/b: {weight: 3}}}"))
 	s.contains(s.apply(exit.Failure, flow("{keySeparator: /}")), "nothing was changed", `"a/b" would stop applying`)
 }

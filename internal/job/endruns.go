@@ -201,7 +201,7 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case isCancelled, parent.Cancelled && isOver:
 		own := x.change(run)
 		own.Cancelled, own.passesCancel = true, true
-	case parent.Cancelled:
+	case parent.Cancelled && !run.Reported: // or it has been retried since
 		x.toCancel = append(x.toCancel, *run)
 	}
 	delete(x.svc.Endings.later, run.RunKey)

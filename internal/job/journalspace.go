@@ -85,7 +85,7 @@ func (r *reader) moveJournal(key state.RunKey) error {
 			if !found {
 				return run, errJournalChanged
 			}
-			if v := r.statusOfRun(&run); v.State.Final() && v.DeadLetter.IsZero() {
+			if v := r.statusOfRun(&run); v.State.Final() && !v.mayResume() {
 				return run, errJournalChanged
 			}
 			return run, nil

@@ -78,6 +78,15 @@ func (p *FlowPolicy) KeyOf(partition string) string {
 	return partition
 }
 
+// KeyOutlasts reports whether a change of the separator leaves a key all partitions that it may have (FL12). A key that
+// contains the old separator, as earlier versions allowed, has none to lose.
+func KeyOutlasts(key, old, next string) bool {
+	if old == "" {
+		return next == "" || !strings.Contains(key, next)
+	}
+	return old == next || strings.Contains(key, old)
+}
+
 // KeyRules is what applies to one key, given the policy and the key's own settings.
 type KeyRules struct {
 	Concurrency int64     // 0: no limit

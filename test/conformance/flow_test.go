@@ -95,13 +95,12 @@ func TestFL12_ASeparatorThatWouldFreeKeysIsRefused(t *testing.T) {
 	e.put("/keys/a-1", `{"weight":2}`)
 	e.post(e.path+"/keys/b-1/pause", "").want(http.StatusOK)
 	refused(`{"keySeparator":"-"}`, `"a-1", "b-1"`)
-	e.fill("b-1", 2)
-	e.limited(popPath(e.q, all(e.g)))
-	refused(`{}`, `"b-1"`)
+	refused(`{}`, `"a-1", "b-1"`) // although they have no partition at the moment
 	e.put("", `{"keySeparator":"/","concurrency":5}`)
 	e.post(e.path+"/keys/b-1/resume", "").want(http.StatusOK)
-	e.put("", `{}`)
+	refused(`{}`, `"a-1"`)
 	e.del(e.path + "/keys/a-1").want(http.StatusOK)
+	e.put("", `{}`)
 	e.put("", `{"keySeparator":"-"}`)
 }
 

@@ -41,6 +41,16 @@ test('an error selects what it counts, and not the errors that contain it', asyn
   expect(await broker.deadLetters('orders')).toEqual(['a1', 'a2', 'a3', 'c1', 't1', 't2', 't3']);
 });
 
+test('all matches can be deleted although their errors cannot be read', async ({ ui, page, broker }) => {
+  ui.expectFailures(500);
+  await page.route('**/dlq-signatures?*', (route) => route.fulfill({ status: 500, json: { error: 'damaged' } }));
+  await ui.open(LIST);
+  await ui.button('Delete all').click();
+  await expect(ui.dialog).toContainText(/deletes 4 dead letters.*could not be read/);
+  await ui.confirm('Delete');
+  expect(await broker.deadLetters('orders')).toEqual([]);
+});
+
 test('errors are counted over all dead letters, without their ids and stacks', async ({ ui, broker }) => {
   await fail(broker, numbered('a', 400), 'TypeError: order 17 has no total\n    at pay (a.js:1:1)');
   await fail(broker, numbered('b', 300), 'TypeError: order 4711 has no total\n    at ship (b.js:2:2)');

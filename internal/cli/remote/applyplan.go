@@ -286,7 +286,8 @@ func (p *planner) flow(q *plannedQueue, at client.Subscription, want *flowSetup)
 	s.Kind = "override"
 	policy := state.FlowPolicy{KeySeparator: want.KeySeparator}
 	for _, key := range sortedKeys(have.Overrides) {
-		if policy.KeyOf(key) != key { // the broker would refuse the policy after other steps
+		// The broker would refuse the policy after other steps.
+		if !state.KeyOutlasts(key, have.KeySeparator, want.KeySeparator) {
 			return fmt.Errorf("the override of %q would stop applying with the keySeparator %q; remove it first",
 				key, want.KeySeparator)
 		}

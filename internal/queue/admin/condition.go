@@ -64,15 +64,15 @@ func (c *Condition) checkFilter(g *state.Group) error {
 	return c.check("the filter", tagOf(g.Queue.UUID, g.ID, g.Created, g.Filter.Canonical()))
 }
 
-// checkFlow tests the policy of a group. Having none has a tag too, so that a first policy is not left behind for
-// a group that was deleted meanwhile.
+// checkFlow tests the policy of a group and its overrides, which a removal takes with it. Having no policy has a tag
+// too, so that a first one is not left behind for a group that was deleted meanwhile.
 func (c *Condition) checkFlow(q *state.Queue, group string) error {
 	values := []any{q.UUID}
 	if g := q.Groups[group]; g != nil {
 		values = append(values, g.ID, g.Created)
 	}
 	if f := q.Flows[group]; f != nil {
-		values = append(values, *f.Policy)
+		values = append(values, *f.Policy, delivery.OfFlow(f).OverriddenAt)
 	}
 	return c.check("the group or its flow policy", tagOf(values...))
 }

@@ -89,6 +89,9 @@ func (svc *Service) changeKey(ctx context.Context, at FlowTarget, key string, ch
 			if f.Key(key) == (state.FlowKey{}) && f.KeyCount() >= MaxFlowKeys {
 				return errTooManyKeys
 			}
+			if next.Override != f.Key(key).Override {
+				delivery.OfFlow(f).OverriddenAt = rec.Timestamp
+			}
 			rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: key, FlowKey: next})
 			svc.engine.Commit(rec)
 		}

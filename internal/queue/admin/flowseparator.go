@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"queend/internal/engine"
-	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
 
@@ -21,14 +20,11 @@ func (svc *Service) checkSeparator(f *state.Flow, next *state.FlowPolicy) error 
 	}
 	svc.engine.CatchUp()
 	var names []string
-	scheduler, now, budget := delivery.SchedulerOf(f), svc.engine.Now(), keyStep
+	now := svc.engine.Now()
 	for _, key := range f.KeysFrom("", MaxFlowKeys) {
 		k := f.Key(key)
 		isSet := k.Override != (state.KeyLimits{}) || k.PausedUntil > now
-		if !isSet || f.Policy.KeyOf(key) != key { // an earlier version may have left a key that applies to nothing
-			continue
-		}
-		if next.KeyOf(key) == key && !losesPartition(scheduler, next, key, &budget) {
+		if !isSet || state.KeyOutlasts(key, f.Policy.KeySeparator, next.KeySeparator) {
 			continue
 		}
 		if len(names) == maxNamedKeys {
@@ -43,19 +39,4 @@ func (svc *Service) checkSeparator(f *state.Flow, next *state.FlowPolicy) error 
 	return engine.Refuse(engine.CodeConflict, fmt.Sprintf(
 		"with this keySeparator, the overrides or pauses of these keys would stop applying: %s; "+
 			"remove or resume them first", strings.Join(names, ", ")))
-}
-
-// losesPartition reports whether a ready partition of a key would get another key. Once the budget is used up, it
-// examines only the first.
-func losesPartition(s *delivery.Scheduler, next *state.FlowPolicy, key string, budget *int) bool {
-	for p := range s.ReadyOf(key) {
-		if s.KeyUnder(next, p) != key {
-			return true
-		}
-		*budget--
-		if *budget <= 0 {
-			break
-		}
-	}
-	return false
 }

@@ -104,6 +104,7 @@ func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 		}
 	}
 	run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
+	run.Cancelled = false // the earlier cancel of an ancestor must not reach its new children
 	rec.Add(&state.RunSet{Run: run})
 	return nil
 }

@@ -7,19 +7,18 @@ import (
 	"queend/internal/queue/delivery"
 )
 
-// maxPatternBytes is how much of the first line of an error counts.
+// maxPatternBytes is how much of an error counts.
 const maxPatternBytes = 300
 
 var (
-	// errorType matches what the clients put before the message, such as "http.Error404: ".
-	errorType = regexp.MustCompile(`^\*?[A-Za-z_][\w.]*: `)
+	// errorType matches what the clients put before the message, such as "Http404: " or "*s3.Error: ".
+	errorType = regexp.MustCompile(`^\*?(?:\w+\.)*[A-Z][[:alnum:]]*: `)
 	word      = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|\d+(?:\.\d+)+|[[:alnum:]]+`)
 )
 
-// PatternOf returns what errors of one kind have in common: the first line, with # for each id and number (A4).
+// PatternOf returns what errors of one kind have in common: the headline, with # for each id and number (A4).
 func PatternOf(text string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	line = delivery.Shorten(strings.TrimSpace(line), 2*maxPatternBytes) // ids of any length must not move the cut
+	line := headline(strings.TrimSpace(text))
 	kind := errorType.FindString(line)
 	message := word.ReplaceAllStringFunc(line[len(kind):], func(w string) string {
 		if varies(w) {
@@ -28,6 +27,21 @@ func PatternOf(text string) string {
 		return w
 	})
 	return delivery.Shorten(kind+message, maxPatternBytes)
+}
+
+// headline returns the part of an error that names its cause. That is usually the first line.
+func headline(text string) string {
+	const maxBytes = 2 * maxPatternBytes // ids of any length must not move the cut
+	if strings.HasPrefix(text, "Traceback (") {
+		text = text[strings.LastIndexByte(text, '\n')+1:]
+	}
+	text = delivery.Shorten(text, maxBytes)
+	line, _, _ := strings.Cut(text, "\n")
+	line = strings.TrimSpace(line)
+	if leadsOn := strings.TrimRight(line, ":[{") != line; leadsOn {
+		return strings.Join(strings.Fields(text), " ")
+	}
+	return line
 }
 
 // varies tells a number or an id from a word such as "utf8" or "sha256".

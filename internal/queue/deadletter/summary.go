@@ -10,9 +10,13 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
 )
+
+// maxSampleBytes is how much of an error a summary shows.
+const maxSampleBytes = 4 << 10
 
 // Summary has the errors of some dead letters.
 type Summary struct {
@@ -92,7 +96,8 @@ func (svc *Service) mostFrequent(
 	}
 	err = store.ReadEach(ctx, svc.scanner, samples, svc.storedDeadLetter, func(d DeadLetter) bool {
 		kind := byID[d.ID]
-		kind.Newest, kind.Pattern, kind.Error = d.ID, svc.patternOf(&d), svc.engine.Keys.DecryptText(d.Error)
+		kind.Newest, kind.Pattern = d.ID, svc.patternOf(&d)
+		kind.Error = delivery.Shorten(svc.engine.Keys.DecryptText(d.Error), maxSampleBytes)
 		top = append(top, *kind)
 		return true
 	})

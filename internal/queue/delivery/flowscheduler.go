@@ -82,16 +82,11 @@ func (s *Scheduler) KeyOf(p *state.Partition) string {
 	if s.keyless {
 		return ""
 	}
-	return s.KeyUnder(s.flow.Policy, p)
-}
-
-// KeyUnder returns the key that a policy gives a partition.
-func (s *Scheduler) KeyUnder(policy *state.FlowPolicy, p *state.Partition) string {
 	name := p.Name
 	if s.parallel {
 		name, _ = state.BaseName(name)
 	}
-	return policy.KeyOf(name)
+	return s.flow.Policy.KeyOf(name)
 }
 
 func isParallel(f *state.Flow) bool { return f.Queue != nil && f.Queue.Options.Parallel }

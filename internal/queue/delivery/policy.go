@@ -12,8 +12,9 @@ import (
 
 // Policy is the delivery state of a flow policy.
 type Policy struct {
-	Buckets Buckets
-	applied *state.FlowPolicy // the policy that Buckets follows
+	Buckets      Buckets
+	OverriddenAt int64             // when an override last changed under this leader, or 0
+	applied      *state.FlowPolicy // the policy that Buckets follows
 }
 
 // OfFlow returns the delivery state of a flow policy.

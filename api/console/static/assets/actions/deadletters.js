@@ -131,15 +131,17 @@ async function pinMatches(filter) {
   const [newest] = (await get('/api/v1/dlq', { ...filter, limit: 1 })).messages;
   if (!newest) throw new Error('No dead letter matches');
   const pinned = { ...filter, to: new Date(Date.parse(newest.failedAt) + 1).toISOString() };
-  const { total, distinct, signatures } = await get('/api/v1/analytics/dlq-signatures', { ...pinned, limit: ERRORS });
+  const total = (await get('/api/v1/dlq', { ...pinned, limit: 1 })).totalCount;
+  // One dead letter that cannot be read must not keep all from being deleted.
+  const summary = await get('/api/v1/analytics/dlq-signatures', { ...pinned, limit: ERRORS }).catch(() => undefined);
   const conditions = [
     filter.errorContains && ` whose error contains “${clip(filter.errorContains, 200)}”`,
     filter.consumerGroup && ` of “${groupName(filter.consumerGroup)}”`,
     filter.partition && ` from the partition “${filter.partition}”`,
   ];
-  const errors = h('ul', { 'aria-label': 'Their errors' },
-    signatures.map(({ count: n, pattern }) => h('li', {}, `${count(n)} × `, code(pattern || 'no error'))),
-    distinct > signatures.length && h('li', {}, `and ${plural(distinct - signatures.length, 'other error')}`));
+  const errors = !summary ? h('p', {}, 'Their errors could not be read.') : h('ul', { 'aria-label': 'Their errors' },
+    summary.signatures.map(({ count: n, pattern }) => h('li', {}, `${count(n)} × `, code(pattern || 'no error'))),
+    summary.distinct > ERRORS && h('li', {}, `and ${plural(summary.distinct - ERRORS, 'other error')}`));
   const text = `${plural(total, 'dead letter')} in “${filter.queue}”${conditions.filter(Boolean).join(',')}`;
   return { pinned, total, text, errors };
 }
