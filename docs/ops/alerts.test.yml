@@ -365,6 +365,21 @@ tests:
     input_series:
       - {series: 'queen_group_needs_attention{instance="a", queue="q", group="g", status="stalled"}', values: "1x20"}
       - {series: 'queen_group_needs_attention{instance="a", queue="q", group="h", status="behind"}', values: "1x20"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="q", group="g"}', values: "120x20"}
+      - series: 'queen_group_needs_attention{instance="a", queue="limited", group="", status="full"}'
+        values: "1x20"
+      # A long job, a queue that is read by fetch, and a new subscriber of a quiet queue.
+      - series: 'queen_group_needs_attention{instance="a", queue="videos", group="g", status="stalled"}'
+        values: "1x20"
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="videos", group="g"}', values: "0x20"}
+      - series: 'queen_group_needs_attention{instance="a", queue="log", group="", status="no_group"}'
+        values: "1x20"
+      - series: 'queen_group_needs_attention{instance="a", queue="news", group="g", status="started_late"}'
+        values: "1x20"
+      # A full memory has its own alert.
+      - series: 'queen_group_needs_attention{instance="b", queue="q", group="g", status="full"}'
+        values: "1x20"
+      - {series: 'queend_memory_level{instance="b"}', values: "2x20"}
     alert_rule_test:
       - {eval_time: 14m, alertname: QueendNeedsAttention}
       - eval_time: 15m
@@ -373,6 +388,10 @@ tests:
           - exp_labels: {severity: warning, instance: a, queue: q, group: g, status: stalled}
             exp_annotations:
               summary: "Queue q has the status stalled for g."
+              action: queend why with the name of the queue shows the cause and the remedy.
+          - exp_labels: {severity: warning, instance: a, queue: limited, status: full}
+            exp_annotations:
+              summary: "Queue limited has the status full."
               action: queend why with the name of the queue shows the cause and the remedy.
   # Jobs are in back-off, and none waits for a worker.
   - interval: 1m

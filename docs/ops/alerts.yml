@@ -248,9 +248,11 @@ groups:
           summary: "The backlog of group {{ $labels.group }} on queue {{ $labels.queue }} is {{ $value | humanize }} and is not shrinking."
           action: queend why with the name of the queue shows the cause and the remedy.
       - alert: QueendNeedsAttention
-        # The other statuses come with a backlog that waits, for which there are the alerts above.
+        # A long job, a queue without groups and a group that has started late may be intended. The other
+        # statuses come with a backlog that waits, for which there are the alerts above.
         expr: >-
-          queen_group_needs_attention{status=~"full|stalled|started_late|no_group"}
+          (queen_group_needs_attention{status="full"} unless on (instance) queend_memory_level >= 2
+          or queen_group_needs_attention{status="stalled"} and ignoring (status) queen_group_longest_wait_seconds > 60)
           unless on (instance) queend_raft_is_leader == 0
         for: 15m
         labels: {severity: warning}
