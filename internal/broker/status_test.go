@@ -129,3 +129,26 @@ func TestAQueueThatNobodyReadsNeedsAttention(t *testing.T) {
 	assert.Equal(t, r.backlog(inspect.BacklogQuery{}).NeedAttention, 1)
 	assert.Equal(t, r.b.Inspect.Troubled()[0].Status, inspect.StatusNoGroup)
 }
+
+func TestTheProblemNamesTheLeaseThatHangsBesideAYoungerJob(t *testing.T) {
+	r := newPoolRig(t)
+	forHours := func(q *consume.PopRequest) { q.LeaseSeconds = 3 * 3600 }
+	r.pushTo("q", "ordered", "a")
+	r.popBy("hanging", 1, forHours).want("a")
+	r.later(55 * state.Minute)
+	r.pushJob("b", namedJob("mail"))
+	r.popBy("busy", 1, forHours).want("b")
+	r.later(10 * state.Minute)
+	f := r.wantFindings("", "job_running:problem", "65 minutes")
+	assert.Equal(t, f.Worker.Worker, "hanging")
+}
+
+func TestTheRemedyForAReceiveThatHangsDoesNotSayThatAllIsWell(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.receive(2, 3*3600)
+		r.later(61 * state.Minute)
+		f := r.wantFindings("", "job_running:problem", "")
+		assert.Assert(r, strings.HasPrefix(f.Remedy, "Check whether the job hangs."), f.Remedy)
+		assert.Assert(r, strings.Contains(f.Remedy, "visibility timeout"), f.Remedy)
+	})
+}

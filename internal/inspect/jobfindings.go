@@ -163,6 +163,9 @@ func (e *evidence) jobRunning([]Finding) *Finding {
 		return nil
 	}
 	job := t.example.jobs.running
+	if e.hangs() && job.Claimed > e.runningSince {
+		return nil // batchRunning names the lease that hangs
+	}
 	f, subject := e.aboutJob(t, CauseJobRunning, job)
 	f.Severity = problemIf(e.hangs())
 	f.Worker, f.Lease, f.Since = e.runningOwner, job.Lease, job.Claimed
@@ -175,15 +178,17 @@ func (e *evidence) jobRunning([]Finding) *Finding {
 // runLimitAdvice is the remedy for a long job. It never advises a release, which would run a healthy job twice.
 // The option does not bound a message that was received through the SQS API (A21).
 func (e *evidence) runLimitAdvice(received bool) string {
-	const wait = "Nothing needs to be done if the job takes that long. "
+	wait := "Nothing needs to be done if the job takes that long. "
+	if e.hangs() {
+		wait = "Check whether the job hangs. "
+	}
 	switch limit := e.options.MaxRunSeconds; {
 	case received:
 		return wait + "If its worker is gone, it is delivered again when its visibility timeout ends."
 	case limit > 0:
 		return wait + "The queue's maxRunSeconds fails it once it has run for " + span(limit*state.Second) + "."
-	}
-	if e.hangs() {
-		return "Check whether the job hangs. Set the queue's maxRunSeconds above what any job needs, " +
+	case e.hangs():
+		return wait + "Set the queue's maxRunSeconds above what any job needs, " +
 			"and the broker fails and retries those that run for longer."
 	}
 	return wait + "To fail and retry a job that hangs, set the queue's maxRunSeconds above what any job needs."
