@@ -139,6 +139,14 @@ func TestWhyCoversEveryGroupAndAQueueWithNone(t *testing.T) {
 	s.contains(s.do("why unread"), "problem: No worker has popped", "queend workers")
 }
 
+func TestWhySaysThatAQueueWithoutAGroupIsFullOfBytes(t *testing.T) {
+	s := withBacklog(t)
+	s.do("queue configure unread -create maxBytes=1000")
+	s.do("push unread " + strings.Repeat("1", 600))
+	s.contains(s.do("why"), " full ")
+	s.contains(s.do("why unread"), "The queue is full", "maxBytes is 1000")
+}
+
 func TestWhyNamesAFullMemoryForAQueueWithoutAGroup(t *testing.T) {
 	heap := func(bool) (int64, uint64) { return 60 << 30, 1 }
 	s := newTestBrokerWith(t, engine.Config{Now: newClock(), MemoryBytes: 100 << 30, MeasureHeap: heap}, api.Config{})

@@ -136,8 +136,17 @@ func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options, report 
 		Remedy: "Start a worker. If one is running, check the name of the queue that it pops from. " +
 			"A named group gets the stored messages only if its first pop sends subscriptionMode=all.",
 	}
+	d := client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true}
+	if len(report.Queues) == 1 {
+		d.Status = report.Queues[0].Status
+	}
 	if limit := settings.number("maxMessages"); limit > 0 && q.Totals.Total >= limit {
 		f.Summary += fmt.Sprintf(" The queue is full: its maxMessages is %d.", limit)
+	} else if d.Status == "full" {
+		f.Summary += " The queue is full, so pushes are refused."
+		if limit := settings.number("maxBytes"); limit > 0 {
+			f.Summary += fmt.Sprintf(" Its maxBytes is %d.", limit)
+		}
 	}
 	if pauses := r.pauses(); pauses != "" {
 		f.Summary += " Also, " + pauses + "."
@@ -145,10 +154,7 @@ func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options, report 
 		f.Severity = "notice"
 	}
 	workers := suggestion{"To see where the workers poll", r.commandLine("workers", nil)}
-	d := client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"}
-	if len(report.Queues) == 1 {
-		d.Status = report.Queues[0].Status
-	}
+	d.Healthy = f.Severity != "problem"
 	return diagnosis{
 		d,
 		slices.Concat([]finding{{f, []suggestion{workers}}}, memoryFindings(report), r.lossFindings(report, q.Name)),
