@@ -40,7 +40,7 @@ func (svc *Service) judgeJobs(
 ) (sure bool) {
 	p, o := s.partition, &g.Queue.Options
 	j := &jobStanding{JobCounts: pos.CountJobs(g, p, now), changes: delivery.NextJobEnd(p, g), earlyState: Window}
-	j.delay = max(o.DelayedProcessing, o.WindowBuffer) * state.Second
+	j.delay = delayOf(o)
 	if o.DelayedProcessing > 0 {
 		j.earlyState = Delayed
 	}

@@ -155,7 +155,7 @@ func (svc *Service) judge(
 	*s = standing{partition: p, cursor: pos.Cursor, head: pos.Next, lag: pos.Lag(g, p), state: Idle}
 	if s.lag > 0 {
 		s.oldest, s.exact = p.EstimateTimestamp(s.head)
-		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
+		if !s.exact && p.LastPush+delayOf(&p.Queue.Options) > now {
 			sure = svc.readOldest(s, lookup) && sure // the exact timestamp decides whether the head is held back
 		}
 		if err := delivery.Of(g).Damaged[p.ID]; err != nil && !errors.Is(err, store.ErrUnavailable) {
