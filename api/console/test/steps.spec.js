@@ -131,3 +131,27 @@ test('the names, values and errors of a journal stay text', async ({ ui, broker 
   await expect(ui.dialog.getByRole('heading')).toContainText(markup);
   await expect(ui.page.locator('main img, dialog img')).toHaveCount(0);
 });
+
+test('the timer of a suspended job leads to it, and its cancel says that the job ends', async ({ ui, broker }) => {
+  await fillWorkflow(broker);
+  await ui.open('timers/checkout');
+  await ui.button('Cancel', ui.rows('Timers')).click();
+  await expect(ui.dialog).toContainText('This cancels the suspended job “order-7” and its unfinished descendants.');
+  await ui.confirm('Cancel');
+  await ui.rows('Timers').getByRole('link').click();
+  await ui.value('Wakes the job').getByRole('link').click();
+  await expect(badge(ui)).toHaveText('Suspended');
+});
+
+test('cancelling many timers counts the suspended jobs that it ends', async ({ ui, broker }) => {
+  await fillWorkflow(broker);
+  await broker.schedule('checkout', ['weekly']);
+  await ui.open('timers/checkout');
+  await ui.button('Cancel many').click();
+  for (const [prefix, ends] of [['', true], ['we', false], ['wake:0', true], ['weekly', false], ['w', true]]) {
+    await ui.dialog.getByLabel('Only keys that begin with').fill(prefix);
+    await expect(ui.dialog).toContainText(ends ? 'cancels up to 1 suspended job,' : 'leaves 1. It cannot');
+  }
+  await ui.confirm('Remove the timers');
+  expect((await broker.job('checkout', 'order-7')).state).toBe('cancelled');
+});

@@ -1,6 +1,6 @@
 // One pending timer, with the message that it will push.
 
-import { cancelTimer, fireTimer } from '../actions/timers.js';
+import { cancelTimer, fireTimer, wakesJob } from '../actions/timers.js';
 import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { messageTable } from '../components/messagetable.js';
@@ -10,7 +10,7 @@ import { empty, sentence } from '../components/states.js';
 import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, dateTime, duration, upcoming } from '../lib/format.js';
-import { href, queueHref, timersHref } from '../lib/route.js';
+import { href, jobHref, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 import { headersCard } from './message.js';
@@ -100,6 +100,7 @@ const firingCard = ({ messages, whyNone }) => card('Last firing', null,
 const details = (t) => facts([
   ['Queue', link(queueHref(t.queue), t.queue)],
   ['Partition', t.partition],
+  ['Wakes the job', wakesJob(t) && t.txn && link(jobHref({ ...t, id: t.txn }), code(clip(t.txn, 100)))],
   ['Due', t.deliverAt && [dateTime(t.deliverAt), ' ', note(upcoming(t.deliverAt))]],
   ['Repeats', t.cron && [code(t.cron), ' ', note(t.timeZone)]],
   ['Priority', t.priority],
