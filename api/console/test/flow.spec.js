@@ -161,3 +161,25 @@ test('a key is overridden without a policy, and without the spaces around its na
   await ui.confirm('Save');
   expect((await broker.get(`${FLOW}/keys/acme`)).override).toEqual({ rate: HOURLY });
 });
+
+test('a first override warns if its key is only the start of partitions', async ({ ui, broker }) => {
+  await broker.push('reports', 'big/~', ['a']);
+  await broker.consume('reports', 'writer');
+  await ui.open('queues/reports/groups/writer');
+  await ui.button('Override a key').click();
+  await ui.dialog.getByLabel('Key', { exact: true }).fill('big');
+  await expect(ui.dialog.locator('.banner')).toContainText('There is no partition “big”');
+  await expect(ui.dialog.locator('.banner')).toContainText('“big/~”');
+  await ui.dialog.getByLabel('Key', { exact: true }).fill('big/~');
+  await expect(ui.dialog).toContainText('apply to the partition “big/~”');
+  await expect(ui.dialog.locator('.banner')).toHaveCount(0);
+});
+
+test('the label of a checkbox does not look like a link', async ({ ui, broker }) => {
+  await broker.push('reports', 'big', ['a']);
+  await broker.consume('reports', 'writer');
+  await ui.open('queues/reports/groups/writer');
+  await ui.button('Override a key').click();
+  const color = await ui.dialog.evaluate((dialog) => getComputedStyle(dialog).color);
+  await expect(ui.dialog.getByText('No rate for this key')).toHaveCSS('color', color);
+});

@@ -197,3 +197,13 @@ test('spaces around a typed name are dropped, but not those of an existing one',
   await page.getByLabel('Partition').fill(' eu ');
   await expect(page).toHaveURL(/partition=eu$/);
 });
+
+test('a full queue without a group says what that means', async ({ ui, broker }) => {
+  await broker.configure('small', { maxMessages: 1 });
+  await broker.push('small', 'Default', ['a']);
+  await ui.hurry();
+  await ui.open('queues/small');
+  await expect(ui.main.locator('.banner')).toContainText('refuses pushes');
+  await ui.link('See the limits').click();
+  await expect(ui.main.getByLabel('When it is full')).toBeVisible();
+});

@@ -31,7 +31,7 @@ test('each name has a row, and selects its plot', async ({ ui, page, broker }) =
   await expect(legend(ui)).toContainText('Failed attempts');
 
   await ui.button('welcome').click();
-  await expect(legend(ui)).toHaveText(/^Completed \d+$/);
+  await expect(legend(ui)).toHaveText(/^AverageCompleted [\d.]+$/);
   await page.reload();
   await expect(ui.button('welcome')).toHaveAttribute('aria-pressed', 'true');
   await broker.push('mail', 'Default', ['w4', 'w5'], named('welcome'));
@@ -108,4 +108,23 @@ test.describe('with tokens', () => {
     await expect(ui.main).toContainText('token');
     await expect(ui.main).not.toContainText('bonus');
   });
+});
+
+test('the legends have the figures of the whole period', async ({ ui, broker }) => {
+  await fillMail(broker);
+  await ui.open('queues/mail/statistics');
+  await expect(legend(ui)).toHaveText(/^Average.*Failed (?!0F)/);
+  const [median, p95] = (await cells(ui, 'All jobs').allTextContents()).slice(-2);
+  await expect(ui.main.locator('.legend').last()).toHaveText(`OverallMedian ${median}p95 ${p95}`);
+});
+
+test('a completed job has its result before an earlier error, and its payload beside', async ({ ui, broker }) => {
+  await broker.configure('mail', { delivery: 'parallel' });
+  await broker.push('mail', 'Default', ['a']);
+  await broker.ack(await broker.pop('mail', 'mailer'), 'failed', 'busy');
+  await broker.complete((await broker.pop('mail', 'mailer', { wait: true }))[0], '"sent"');
+  await ui.open('queues/mail/jobs/a');
+  const titles = (column) => ui.main.locator('.columns > *').nth(column).getByRole('heading');
+  await expect(titles(0)).toHaveText(['Result', 'Last error', 'History']);
+  await expect(titles(1)).toHaveText(['Job', 'Payload']);
 });

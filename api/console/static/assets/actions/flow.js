@@ -2,6 +2,7 @@
 
 import { openAction, PartialFailure } from '../components/dialog.js';
 import { checkbox, field, input, nameInput, radios } from '../components/form.js';
+import { banner } from '../components/page.js';
 import { basedOn, call, get, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { count, groupName, plural } from '../lib/format.js';
@@ -109,13 +110,19 @@ export const removePolicy = (at, flow) => openAction({
  * @param {Flow} flow
  * @param {OverrideSave} save
  */
-function planWithFirstPolicy(at, flow, { key, request, done }) {
+async function planWithFirstPolicy(at, flow, { key, request, done }) {
   const policy = basedOn(flow, call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at, {}));
   const override = basedOn({}, request);
+  const { partitions: [first] } = await get('/api/v1/resources/queues/{queue}/partitions',
+    { queue: at.queue, prefix: key, sort: 'name', limit: 1 });
   return {
-    effect: 'The group has no flow policy, so this also sets one without limits, under which each partition is a key ' +
-      `and the keys take turns. These limits apply to the partition “${key}”. ` +
-      'For a customer with several partitions, set a policy with a key separator first.',
+    effect: [
+      first && first.partition !== key && banner('notice',
+        `There is no partition “${key}”, and this will not limit others such as “${first.partition}”.`),
+      h('p', {}, 'The group has no flow policy, so this also sets one without limits, under which each partition ' +
+        `is a key and the keys take turns. These limits apply to the partition “${key}”. ` +
+        'For a customer with several partitions, set a policy with a key separator first.'),
+    ],
     calls: request.body === '{}' ? [] : [policy, override],
     async run() {
       await send(policy);

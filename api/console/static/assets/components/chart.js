@@ -8,6 +8,7 @@ import { rounded } from '../lib/format.js';
  * @property {string} label
  * @property {string} tone the class that gives it its colour
  * @property {(number | null)[]} values one for each time
+ * @property {number | null} [overall] its value over the whole period
  */
 
 /**
@@ -16,19 +17,21 @@ import { rounded } from '../lib/format.js';
  * @param {Series[]} series
  * @param {(value: number) => string} format
  * @param {(value: number) => string} [formatAxis]
+ * @param {string} [overallLabel] with it, the legend rests on the overall values instead of the last
  */
-export function chart(title, times, series, format, formatAxis = rounded) {
+export function chart(title, times, series, format, formatAxis = rounded, overallLabel = '') {
   const top = ceiling(Math.max(0, ...series.flatMap(({ values }) => values.map(Number))));
   const [first, span] = [times[0], Math.max(times[times.length - 1] - times[0], 1)];
   /** @param {number} i */
   const x = (i) => ((times[i] - first) / span) * 100;
   const clock = clockFor(span);
 
-  /** @param {number} [i] the point under the pointer; without it, the last */
+  /** @param {number} [i] the point under the pointer */
   const legend = (i) => [
-    i !== undefined && h('span', { class: 'note' }, clock(times[i])),
-    series.map(({ label, tone, values }) => {
-      const value = values.at(i ?? -1);
+    (i !== undefined || overallLabel !== '')
+      && h('span', { class: 'note' }, i === undefined ? overallLabel : clock(times[i])),
+    series.map(({ label, tone, values, overall }) => {
+      const value = i === undefined && overallLabel ? overall : values.at(i ?? -1);
       return h('span', { class: `key ${tone}` }, `${label} `, h('b', {}, value == null ? '–' : format(value)));
     }),
   ];

@@ -86,11 +86,17 @@ const body = (job, groups) => [
   h('div', { class: 'live' }, job.cancelRequested && banner('notice',
     'The job is cancelled unless its worker completes it. The worker learns that from its next report or renewal.')),
   h('div', { class: 'columns top' },
-    // Each card has a place of its own, so that one that appears does not make the others lose their scroll position.
-    h('div', { class: 'stack' }, [progressCard, errorCard, resultCard, historyCard, payloadCard, uncorrectedCard]
-      .map((cardOf) => h('div', { class: 'live' }, cardOf(job)))),
-    card('Job', null, details(job, groups))),
+    column([progressCard(job), resultCard(job), errorCard(job), historyCard(job) || noAttempts()]),
+    column([card('Job', null, details(job, groups)), payloadCard(job), uncorrectedCard(job)])),
 ];
+
+/**
+ * Gives each card a place of its own, so that one that appears does not make the others lose their scroll position.
+ * @param {Child[]} cards
+ */
+const column = (cards) => h('div', { class: 'stack' }, cards.map((one) => h('div', { class: 'live' }, one)));
+
+const noAttempts = () => card('History', null, empty('No attempt is recorded'));
 
 /** @param {Job} job */
 const progressCard = ({ state, progress }) => progress !== undefined && card(

@@ -2,7 +2,7 @@
 
 import { deleteQueue, purgeQueue, pushMessage } from '../actions/queue.js';
 import { badge, needsAttention, queueBadge, staleNote } from '../components/badge.js';
-import { button, card, figures, link, pageHead, tabs, when } from '../components/page.js';
+import { banner, button, card, figures, link, pageHead, tabs, when } from '../components/page.js';
 import { empty, loading } from '../components/states.js';
 import { table } from '../components/table.js';
 import { trafficCard, trafficFigures } from '../components/traffic.js';
@@ -78,6 +78,10 @@ const storedNote = ({ partitions, offloadedBytes }) =>
  */
 const summary = (page, queue, source) => [
   source.view(({ queues: [q] }) => (q.measuredAt === null ? loading() : [
+    // With a group, its diagnosis explains this.
+    q.status === 'full' && q.groups.length === 0 && banner('problem',
+      'This queue refuses pushes, because it is at its limit or the memory of the broker is full. ',
+      link(href(['queues', queue, 'options']), 'See the limits')),
     figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: storedNote(q) }]),
     card('Consumer groups', null, q.groups.length > 0 ? groupTable(q) : empty('Nobody has consumed this queue yet', 'A group appears here with its first pop.')),
     q.removedUnconsumed.length > 0 && card('Removed before they were consumed', null, lossTable(q)),

@@ -30,6 +30,9 @@ const TIMES = [
   ['runSeconds', 'Run time', 'Of each attempt that has completed or failed'],
 ];
 
+/** @type {['median' | 'p95', label: string, tone: string][]} */
+const QUANTILES = [['median', 'Median', 'first'], ['p95', 'p95', 'fourth']];
+
 /**
  * @param {Page} page
  * @param {string} queue
@@ -90,13 +93,20 @@ function charts({ from, to, steps }, row) {
   const times = points.map((_, i) => Date.parse(from) + (i + 0.5) * stepMs);
   const perMinute = 60_000 / stepMs;
   const rates = OUTCOMES.filter(([member]) => member === 'completed' || row[member] > 0)
-    .map(([member, label, tone]) => ({ label, tone, values: points.map((p) => (p?.[member] ?? 0) * perMinute) }));
+    .map(([member, label, tone]) => ({
+      label,
+      tone,
+      values: points.map((p) => (p?.[member] ?? 0) * perMinute),
+      overall: (row[member] * perMinute) / steps,
+    }));
   return h('div', { class: 'charts outcomes' },
-    chart('Outcomes per minute', times, rates, rounded),
-    TIMES.map(([member, title]) => chart(title, times, [
-      { label: 'Median', tone: 'first', values: points.map((p) => p?.[member]?.median ?? null) },
-      { label: 'p95', tone: 'fourth', values: points.map((p) => p?.[member]?.p95 ?? null) },
-    ], elapsed, elapsed)));
+    chart('Outcomes per minute', times, rates, rounded, rounded, 'Average'),
+    TIMES.map(([member, title]) => chart(title, times, QUANTILES.map(([figure, label, tone]) => ({
+      label,
+      tone,
+      values: points.map((p) => p?.[member]?.[figure] ?? null),
+      overall: row[member]?.[figure],
+    })), elapsed, elapsed, 'Overall')));
 }
 
 /**
@@ -110,7 +120,7 @@ const nameTable = (rows, chosen, choose) => table('Jobs by name', rows, [
     style: 'name',
     cell: (row) => h('button', {
       type: 'button',
-      class: 'choice',
+      class: 'row-choice',
       title: row.label,
       'aria-pressed': String(row === chosen),
       onclick: () => choose(row),
@@ -121,7 +131,7 @@ const nameTable = (rows, chosen, choose) => table('Jobs by name', rows, [
     style: i < 2 ? 'number' : 'number wide',
     cell: (/** @type {Row} */ row) => (row[member] > 0 ? count(row[member]) : note('0')),
   }),
-  ...TIMES.flatMap(([member, title, help]) => /** @type {const} */ (['median', 'p95']).map((figure) => ({
+  ...TIMES.flatMap(([member, title, help]) => QUANTILES.map(([figure]) => ({
     title: `${title}, ${figure}`,
     help,
     style: member === 'runSeconds' && figure === 'p95' ? 'number' : 'number wide',
