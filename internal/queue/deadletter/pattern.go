@@ -13,7 +13,10 @@ const maxPatternBytes = 300
 var (
 	// errorType matches what the clients put before the message, such as "Http404: " or "*s3.Error: ".
 	errorType = regexp.MustCompile(`^\*?(?:\w+\.)*[A-Z][[:alnum:]]*: `)
-	word      = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|\d+(?:\.\d+)+|[[:alnum:]]+`)
+	// statusCode matches a number that names a cause, such as in "HTTP 503" or "status code: 404".
+	statusCode = regexp.MustCompile(`(?i:http|smtp|status|code)[ :=]+[1-5]\d\d\b`)
+	word       = regexp.MustCompile(statusCode.String() +
+		`|[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|\d+(?:\.\d+)+|[[:alnum:]]+`)
 )
 
 // PatternOf returns what errors of one kind have in common: the headline, with # for each id and number (A4).
@@ -21,7 +24,7 @@ func PatternOf(text string) string {
 	line := headline(strings.TrimSpace(text))
 	kind := errorType.FindString(line)
 	message := word.ReplaceAllStringFunc(line[len(kind):], func(w string) string {
-		if varies(w) {
+		if varies(w) && !statusCode.MatchString(w) {
 			return "#"
 		}
 		return w

@@ -22,6 +22,8 @@ func TestA4_APatternLeavesOutIdsNumbersAndTheStack(t *testing.T) {
 		"a3f9c2d17b: not found":                                           "#: not found",
 		"ZodError: [\n {\n  \"path\": 7\n }]":                             `ZodError: [ { "path": # }]`,
 		"Traceback (most recent call last):\n  File x\nOSError: disk 2\n": "OSError: disk #",
+		"HTTP 503 for order 404":                                          "HTTP 503 for order #",
+		"failed with status code: 404, code 4711":                         "failed with status code: 404, code #",
 		"Größe 12 fehlt":                                                  "Größe # fehlt",
 	} {
 		assert.Equal(t, PatternOf(text), want)
