@@ -22,9 +22,11 @@ func TestRemovingAPolicySparesANewerOverride(t *testing.T) {
 	h.ask(200, "PUT", flow, `{}`)
 	removeAfter := func(method, path, body string) int {
 		tag := h.do("GET", flow, "").header.Get("ETag")
-		h.ask(200, method, flow+path, body)
+		h.ask(200, method, path, body)
 		return h.do("DELETE", flow, "", "If-Match", tag).status
 	}
-	assert.Equal(t, removeAfter("PUT", "/keys/acme", `{"concurrency":1}`), 412)
-	assert.Equal(t, removeAfter("POST", "/keys/acme/pause", ""), 200)
+	assert.Equal(t, removeAfter("PUT", flow+"/keys/acme", `{"concurrency":1}`), 412)
+	const imported = `{"queue":"q","flowKeys":[{"consumerGroup":"g","key":"other","override":{"weight":2}}]}`
+	assert.Equal(t, removeAfter("POST", "/internal/import", imported), 412)
+	assert.Equal(t, removeAfter("POST", flow+"/keys/acme/pause", ""), 200)
 }

@@ -146,7 +146,10 @@ func TestWF7_ACancelDoesNotOutlastTheRetryOfAChildWithChildren(t *testing.T) {
 	more := childrenOf(kid("kids"))
 	more.Name = "more"
 	r.must(again.tryRecord(more))
-	r.take("kids")
+	again.end("completed", "")
+	r.take("kids").end("completed", "")
+	r.runFor(2 * state.Second)
+	assert.Equal(t, r.b.Engine.State.Runs.Len(), 0)
 }
 
 func TestWF8_AnExpiredJobDoesNotKeepTheJournalsOfOthers(t *testing.T) {

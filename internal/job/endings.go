@@ -133,9 +133,13 @@ func (all *endings) Cancelled(key *state.AnnotationKey) {
 	}
 }
 
-// Placed notes a child whose new message may expire.
+// Placed notes a child whose new message may expire, or that is retried after its end was reported.
 func (all *endings) Placed(run *state.Run) {
-	if p := all.state.Partitions.Peek(run.At.Partition); run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
+	p := all.state.Partitions.Peek(run.At.Partition)
+	if !run.HasParent() || p == nil {
+		return
+	}
+	if run.Reported || p.ExpiresFrom(run.At.Offset) {
 		all.note(run.RunKey)
 	}
 }

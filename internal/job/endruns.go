@@ -201,11 +201,14 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case isCancelled, parent.Cancelled && isOver:
 		own := x.change(run)
 		own.Cancelled, own.passesCancel = true, true
-	case parent.Cancelled && !run.Reported: // or it has been retried since
+	case parent.Cancelled && !run.Reported:
 		x.toCancel = append(x.toCancel, *run)
 	}
 	delete(x.svc.Endings.later, run.RunKey)
 	if !isOver {
+		if run.Reported && run.HasParent() { // it has been retried, so it is a job of its own
+			x.change(run).Parent = state.Parent{}
+		}
 		if v.changes != 0 {
 			x.svc.Endings.examineAt(run.RunKey, v.changes)
 		}

@@ -136,6 +136,9 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 				return false
 			}
 			if err == nil && !in.DryRun {
+				for _, f := range p.overridden {
+					delivery.OfFlow(f).OverriddenAt = p.rec.Timestamp
+				}
 				lsn = svc.engine.Commit(p.rec)
 			}
 		}
@@ -244,6 +247,7 @@ type importPlan struct {
 	deleted     bool
 	partitions  map[string]*state.Partition // the partitions that rec creates, by name
 	deadLetters map[queend.ID]bool          // the ids of the dead letters that rec files
+	overridden  []*state.Flow               // the policies whose overrides rec changes
 	out         Imported
 }
 
@@ -472,6 +476,9 @@ func (p *importPlan) flowKeys(keys []ImportFlowKey) error {
 			if f.KeyCount()+added[f] > MaxFlowKeys {
 				return errTooManyKeys
 			}
+		}
+		if next.Override != f.Key(k.Key).Override {
+			p.overridden = append(p.overridden, f)
 		}
 		p.rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: k.Key, FlowKey: next})
 	}

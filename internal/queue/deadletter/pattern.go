@@ -12,7 +12,8 @@ const maxPatternBytes = 300
 
 var (
 	// errorType matches what the clients put before the message, such as "Http404: " or "*s3.Error: ".
-	errorType = regexp.MustCompile(`^\*?(?:\w+\.)*[A-Z][[:alnum:]]*: `)
+	errorType  = regexp.MustCompile(`^\*?(?:\w+\.)*[A-Z][A-Z\d]*[a-z][[:alnum:]]*: `)
+	unindented = regexp.MustCompile(`\n\S`)
 	// statusCode matches a number that names a cause, such as in "HTTP 503" or "status code: 404".
 	statusCode = regexp.MustCompile(`(?i:http|smtp|status|code)[ :=]+[1-5]\d\d\b`)
 	word       = regexp.MustCompile(statusCode.String() +
@@ -34,9 +35,12 @@ func PatternOf(text string) string {
 
 // headline returns the part of an error that names its cause. That is usually the first line.
 func headline(text string) string {
-	const maxBytes = 2 * maxPatternBytes // ids of any length must not move the cut
-	if strings.HasPrefix(text, "Traceback (") {
-		text = text[strings.LastIndexByte(text, '\n')+1:]
+	const maxBytes = 2 * maxPatternBytes        // ids of any length must not move the cut
+	if strings.HasPrefix(text, "Traceback (") { // Python names the error after its last frame
+		text = text[strings.LastIndex(text, "\n  File ")+1:]
+		if end := unindented.FindStringIndex(text); end != nil {
+			text = text[end[0]+1:]
+		}
 	}
 	text = delivery.Shorten(text, maxBytes)
 	line, _, _ := strings.Cut(text, "\n")

@@ -24,7 +24,10 @@ func TestA4_APatternLeavesOutIdsNumbersAndTheStack(t *testing.T) {
 		"Traceback (most recent call last):\n  File x\nOSError: disk 2\n": "OSError: disk #",
 		"HTTP 503 for order 404":                                          "HTTP 503 for order #",
 		"failed with status code: 404, code 4711":                         "failed with status code: 404, code #",
-		"Größe 12 fehlt":                                                  "Größe # fehlt",
+		"ORD48211: not found":                                             "#: not found",
+		"IOError: disk":                                                   "IOError: disk",
+		"Traceback (\n  File x\n    a()\nKeyError: 1\n\nTraceback (\n  File y\nDBError: null\n(help)": "DBError: null",
+		"Größe 12 fehlt": "Größe # fehlt",
 	} {
 		assert.Equal(t, PatternOf(text), want)
 	}
