@@ -49,11 +49,13 @@ func (c *Condition) checkQueue(q *state.Queue) error {
 
 // checkGroup tests what a seek would undo: the deletion of a group or of its cursors, and another seek. Acks do
 // not count, or a group with a worker could never be moved.
-func (c *Condition) checkGroup(g *state.Group) error {
+//
+// started is Dispatcher.Started. No log has the times of seeks, so a start or a new leader must change the tag.
+func (c *Condition) checkGroup(g *state.Group, started int64) error {
 	if g == nil {
 		return c.check("the group", "")
 	}
-	return c.check("the group", tagOf(g.Queue.UUID, g.ID, g.Created, g.Popped, delivery.Of(g).SoughtAt))
+	return c.check("the group", tagOf(g.Queue.UUID, g.ID, g.Created, g.Popped, delivery.Of(g).SoughtAt, started))
 }
 
 // checkFilter tests the filter of a group.
@@ -65,14 +67,14 @@ func (c *Condition) checkFilter(g *state.Group) error {
 }
 
 // checkFlow tests the policy of a group and its overrides, which a removal takes with it. Having no policy has a tag
-// too, so that a first one is not left behind for a group that was deleted meanwhile.
-func (c *Condition) checkFlow(q *state.Queue, group string) error {
+// too, so that a first one is not left behind for a group that was deleted meanwhile. For started, see checkGroup.
+func (c *Condition) checkFlow(q *state.Queue, group string, started int64) error {
 	values := []any{q.UUID}
 	if g := q.Groups[group]; g != nil {
 		values = append(values, g.ID, g.Created)
 	}
 	if f := q.Flows[group]; f != nil {
-		values = append(values, *f.Policy, delivery.OfFlow(f).OverriddenAt)
+		values = append(values, *f.Policy, delivery.OfFlow(f).OverriddenAt, started)
 	}
 	return c.check("the group or its flow policy", tagOf(values...))
 }

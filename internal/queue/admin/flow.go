@@ -45,7 +45,8 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 	}
 	var status FlowStatus
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
-		if err := cmp.Or(at.If.checkFlow(q, group), svc.engine.Memory.CheckNewFlow(q, group)); err != nil {
+		changed := at.If.checkFlow(q, group, svc.delivery.Started)
+		if err := cmp.Or(changed, svc.engine.Memory.CheckNewFlow(q, group)); err != nil {
 			return err
 		}
 		f := q.Flows[group]
@@ -110,7 +111,7 @@ func CompleteLimits(prefix string, l *state.KeyLimits) error {
 func (svc *Service) Flow(ctx context.Context, at FlowTarget) (status FlowStatus, err error) {
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
 		status = svc.flowStatus(q, group)
-		return at.If.checkFlow(q, group)
+		return at.If.checkFlow(q, group, svc.delivery.Started)
 	})
 	return status, err
 }
@@ -139,7 +140,7 @@ func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
 // DeleteFlow removes the flow policy of a group with its overrides and pauses, and reports whether it had one.
 func (svc *Service) DeleteFlow(ctx context.Context, at FlowTarget) (existed bool, err error) {
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
-		if err := at.If.checkFlow(q, group); err != nil {
+		if err := at.If.checkFlow(q, group, svc.delivery.Started); err != nil {
 			return err
 		}
 		if existed = q.Flows[group] != nil; existed {

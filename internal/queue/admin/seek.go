@@ -132,7 +132,7 @@ func (s *seeker) checkCondition(q *state.Queue) error {
 	if g != nil && s.result.Partitions > 0 {
 		return nil
 	}
-	return s.req.If.checkGroup(g)
+	return s.req.If.checkGroup(g, s.svc.delivery.Started)
 }
 
 // checkMemory refuses a seek for whose group or backlog there is no memory (A20).
