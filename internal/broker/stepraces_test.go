@@ -176,3 +176,29 @@ func TestWF8_AnExpiredJobDoesNotKeepTheJournalsOfOthers(t *testing.T) {
 		t.Errorf("%d bytes are left, runs %d", n, r.b.Engine.State.Runs.Len())
 	}
 }
+
+func TestWF7_ARetryDetachesAChildAtOnce(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").awaitChildren(kid("children"))
+	c := r.take("children")
+	r.must(c.tryRecord(childrenOf(kid("old"))))
+	grandchild := r.take("old")
+	c.end("dlq", "")
+	r.runFor(state.Second)
+	r.cancel("", "a")
+	r.runFor(state.Second)
+
+	// No background work runs until the retried job has ended.
+	_, err := r.b.Jobs.Retry(r.Context(), c.held.Scope, c.held.Ref, nil)
+	r.must(err)
+	again := r.claim("children")
+	more := childrenOf(kid("new"))
+	more.Name = "more"
+	r.must(again.tryRecord(more))
+	again.end("completed", "")
+
+	r.take("new").end("completed", "")
+	grandchild.end("completed", "")
+	r.runFor(2 * state.Second)
+	assert.Equal(t, r.b.Engine.State.Runs.Len(), 0)
+}

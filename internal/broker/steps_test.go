@@ -27,6 +27,12 @@ func (r *rig) take(queue string) *stepWorker {
 	r.Helper()
 	r.runFor(state.Millisecond)
 	r.runFor(state.Millisecond) // the end of a child has made a timer due
+	return r.claim(queue)
+}
+
+// claim is take without any background work.
+func (r *rig) claim(queue string) *stepWorker {
+	r.Helper()
 	p := &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Batch = queue, 1 })}
 	assert.Assert(r, len(p.Messages) == 1, "queue %s has no job", queue)
 	scope := job.Scope{Tenant: state.DefaultTenant, Queue: queue}

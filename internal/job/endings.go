@@ -115,10 +115,15 @@ func (all *endings) CursorChanged(p *state.Partition, old, cur *state.Cursor) {
 	}
 }
 
-// DeadLetterRemoved notes the run that a dead letter has kept.
+// DeadLetterRemoved notes the run that a dead letter has kept, and the parent from which a replay detaches that.
 func (all *endings) DeadLetterRemoved(l *state.DeadLetter) {
-	if run, found := all.state.RunOfLetter(l); found {
-		all.note(run.RunKey)
+	run, found := all.state.RunOfLetter(l)
+	if !found {
+		return
+	}
+	all.note(run.RunKey)
+	if run.HasParent() {
+		all.note(run.ParentKey())
 	}
 }
 
@@ -133,13 +138,9 @@ func (all *endings) Cancelled(key *state.AnnotationKey) {
 	}
 }
 
-// Placed notes a child whose new message may expire, or that is retried after its end was reported.
+// Placed notes a child whose new message may expire.
 func (all *endings) Placed(run *state.Run) {
-	p := all.state.Partitions.Peek(run.At.Partition)
-	if !run.HasParent() || p == nil {
-		return
-	}
-	if run.Reported || p.ExpiresFrom(run.At.Offset) {
+	if p := all.state.Partitions.Peek(run.At.Partition); run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
 		all.note(run.RunKey)
 	}
 }

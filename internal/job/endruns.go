@@ -201,14 +201,11 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	case isCancelled, parent.Cancelled && isOver:
 		own := x.change(run)
 		own.Cancelled, own.passesCancel = true, true
-	case parent.Cancelled && !run.Reported:
+	case parent.Cancelled:
 		x.toCancel = append(x.toCancel, *run)
 	}
 	delete(x.svc.Endings.later, run.RunKey)
 	if !isOver {
-		if run.Reported && run.HasParent() { // it has been retried, so it is a job of its own
-			x.change(run).Parent = state.Parent{}
-		}
 		if v.changes != 0 {
 			x.svc.Endings.examineAt(run.RunKey, v.changes)
 		}

@@ -104,7 +104,10 @@ func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 		}
 	}
 	run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
-	run.Cancelled = false // the earlier cancel of an ancestor must not reach its new children
+	if run.Reported { // it is now a job of its own, which no cancel of a former ancestor reaches (WF7)
+		run.Parent = state.Parent{}
+	}
+	run.Cancelled = false
 	rec.Add(&state.RunSet{Run: run})
 	return nil
 }
