@@ -68,6 +68,14 @@ func NewWriter(w io.Writer, file queend.FileID, c Config) *Writer {
 	return sw
 }
 
+// Grow makes room for some more runs.
+func (w *Writer) Grow(runs int) {
+	w.entries, w.footer = slices.Grow(w.entries, runs+runs/8), slices.Grow(w.footer, runs*usualDescriptor)
+}
+
+// usualDescriptor is the size of a short run in the footer, erring high.
+const usualDescriptor = 112
+
 // Begin starts a run. The previous run must have ended.
 func (w *Writer) Begin(queue queend.QueueID, partition queend.PartitionID) {
 	if w.open {

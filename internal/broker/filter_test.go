@@ -99,7 +99,7 @@ func TestG8_APopThatFindsNoMatchEndsInTime(t *testing.T) {
 	r.cfg.Now = func() int64 { r.later(step); return now() }
 	r.cfg.Manual = true
 	r.reopen()
-	step = state.Second / 2
+	step = 2 * state.Second // for each hold of the lock
 	assert.Equal(t, r.matching(1).want("").Empty, consume.EmptyTimeout)
 	assert.Assert(t, r.cursor("g") > 0)
 	step = 0

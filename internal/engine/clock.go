@@ -23,13 +23,16 @@ type Clock struct {
 	read int64        // the last value of Config.Now
 	lead atomic.Int64 // steady time minus Config.Now
 
+	locked bool // the state lock is held
+	isRead bool // Config.Now has been read in this hold
+
 	down     state.Span // the downtime before this broker began to plan; zero once a step has recorded it
 	longDown state.Span // an earlier and longer downtime since the last step, or zero
 }
 
 // set defines the steady time that corresponds to the value read of Config.Now.
 func (c *Clock) set(read, steady int64) {
-	c.now, c.read = 0, read
+	c.now, c.read, c.isRead = 0, read, false
 	c.lead.Store(steady - read)
 }
 
@@ -52,21 +55,31 @@ const burstLead = 10 * state.Millisecond
 // Now returns the steady time, with which every age and deadline is measured. It never goes back, even
 // across a restart. If Config.Now goes back, or starts before the newest record, time continues from
 // where it was. A follower's clock stands at the last timestamp. The caller holds the lock.
+//
+// It reads the clock only once in each hold of the lock, because a request would do so several times for each partition.
 func (e *Engine) Now() int64 {
 	if e.Following() {
 		return e.State.LastTimestamp
 	}
-	c, read := &e.Clock, e.Config.Now()
+	c := &e.Clock
+	if !c.isRead {
+		c.advance()
+	}
+	return max(c.now, e.State.LastTimestamp)
+}
+
+// advance reads Config.Now.
+func (c *Clock) advance() {
+	read := c.engine.Config.Now()
 	if read < c.read {
 		c.lead.Add(c.read - read)
 	}
 	c.read = read
 	now := read + c.lead.Load()
-	if behind := e.State.LastTimestamp - now; behind > burstLead {
+	if behind := c.state.LastTimestamp - now; behind > burstLead {
 		c.lead.Add(behind)
 	}
-	c.now = max(c.now, now, e.State.LastTimestamp)
-	return c.now
+	c.now, c.isRead = max(c.now, now, c.state.LastTimestamp), c.locked
 }
 
 // Lead returns the steady time minus Config.Now. It needs no lock, and means nothing on a follower.
@@ -168,7 +181,7 @@ func (c *Clock) follow() (step int64, lsn queend.LSN) {
 	if !known {
 		return 0, 0
 	}
-	c.engine.Now()
+	c.advance()
 	offset := c.state.Clock.Offset()
 	own := c.Lead() + offset
 	if step = min(max(own, wall.Least), wall.Most) - own; isSmall(step) {

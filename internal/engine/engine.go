@@ -48,6 +48,8 @@ type Engine struct {
 	Tasks     Tasks
 	Wheel     Wheel
 
+	revisited atomic.Int64 // see TailLimit
+
 	Meters  *Meters
 	Budget  cpuBudget
 	share   lockShare

@@ -54,7 +54,7 @@ func (e *Engine) lock(kind TaskKind) {
 	default:
 		e.waits.add(e.awaitLock())
 	}
-	e.holder = kind
+	e.holder, e.Clock.locked = kind, true
 }
 
 func (e *Engine) awaitLock() (wait time.Duration) {
@@ -75,6 +75,7 @@ func (e *Engine) unlock() {
 		e.Meters.count(e.holder, holding, -1)
 		e.chargeHold(e.holder)
 	}
+	e.Clock.locked, e.Clock.isRead = false, false
 	e.mu.Unlock()
 }
 

@@ -74,6 +74,7 @@ func run(c *config.Config, stderr io.Writer, advanceClock func(micros int64)) in
 // tuneRuntime sets up the Go runtime, and returns the number of CPUs that the process may use.
 func tuneRuntime(c *config.Config, logger *slog.Logger) (processors int) {
 	abortOnCrash(logger)
+	runtime.MemProfileRate = 2 << 20 // at the default, the samples take 1 % of a busy broker's time
 	c.Broker.CurrentMemoryBytes = followMemoryLimit(c, logger)
 	c.Broker.MemoryBytes, c.Broker.MeasureHeap = c.MemoryBytes, measureHeap
 	c.Broker.Ephemeral.OnShrink = paceCollector()

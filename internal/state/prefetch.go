@@ -62,30 +62,23 @@ func (p *Partition) touchTargets() (sum int64) {
 	return sum
 }
 
-// PrefetchStep is the most keys that PrefetchByName and PrefetchByUUID take.
+// PrefetchStep is the most names that PrefetchByName takes.
 const PrefetchStep = 32
-
-// PrefetchByName loads the partitions of a queue with n names.
-func (s *State) PrefetchByName(q *Queue, n int, name func(i int) string) {
-	s.prefetchIn(&q.ByName, n, func(i int) uint64 { return s.hashName(name(i)) })
-}
-
-// PrefetchByUUID loads the partitions with n public ids.
-func (s *State) PrefetchByUUID(n int, id func(i int) queend.ID) {
-	s.prefetchIn(&s.publicIDs, n, func(i int) uint64 { return s.hashID(id(i)) })
-}
 
 // cachedPartitions is the number of partitions up to which they stay in the processor's cache anyway.
 const cachedPartitions = 1024
 
+// PrefetchByName loads the partitions of a queue with n names.
+//
 //go:noinline
-func (s *State) prefetchIn(x *PartitionIndex, n int, hash func(i int) uint64) (sum int64) {
+func (s *State) PrefetchByName(q *Queue, n int, name func(i int) string) (sum int64) {
+	x := &q.ByName
 	if x.Len() <= cachedPartitions {
 		return 0
 	}
 	var hashes [PrefetchStep]uint64
 	for i := range n {
-		hashes[i] = hash(i)
+		hashes[i] = s.hashName(name(i))
 	}
 	for _, h := range hashes[:n] {
 		sum += x.touch(h)

@@ -62,6 +62,9 @@ type Flusher struct {
 	newTails    int                  // how many of them have never been flushed
 	sealedIDs   []uint64             // generations of State.TailIDs left by a failed flush
 	flushedRuns int                  // since the start
+
+	// These count the tails for Engine.SetRevisited: the listed ones, and those that the last flush has taken.
+	revisited, revisitedBefore int
 }
 
 func (t tailSpan) needsOwnFile() bool { return t.tail.Bytes >= ownFileBytes }
@@ -78,11 +81,16 @@ func (fl *Flusher) TailGrew(p *state.Partition) {
 		if p.Flushed == p.First {
 			fl.newTails++
 		}
+	} else if p.Flushed > p.First && p.Tail.HasTwoPushes() {
+		fl.revisited++
+		fl.engine.SetRevisited(max(fl.revisited, fl.revisitedBefore))
 	}
-	if fl.state.TailBytes.Load() > fl.engine.Config.TailBytes/2 {
+	if fl.areTailsLarge() {
 		engine.Notify(fl.Signal)
 	}
 }
+
+func (fl *Flusher) areTailsLarge() bool { return fl.state.TailBytes.Load() > fl.engine.TailLimit()/2 }
 
 // RunIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
 // failed.
@@ -94,7 +102,7 @@ func (fl *Flusher) RunIfDue() error {
 		// A partition cannot be packed before its flush. Only new ones count, because steady traffic to many
 		// partitions would cause a flush every second, whose short runs take memory too.
 		burst := fl.engine.Memory.IsStrainedBy(fl.newTails)
-		due = old || burst || fl.state.TailBytes.Load() > fl.engine.Config.TailBytes/2
+		due = old || burst || fl.areTailsLarge()
 	})
 	if !due && !fl.engine.Tasks.Failing(engine.TaskFlush) {
 		return nil
@@ -164,7 +172,8 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
 	fl.engine.LockedFor(fl.task, func() {
 		list, fl.tails = fl.tails, nil
-		fl.newTails = 0
+		fl.newTails, fl.revisited, fl.revisitedBefore = 0, 0, fl.revisited
+		fl.engine.SetRevisited(fl.revisitedBefore)
 		drop, fl.sealedIDs = append(fl.sealedIDs, fl.state.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory
@@ -185,13 +194,14 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 			pacer.Rest(0)
 		}
 	}
-	// A file that is too large to be merged must be compressed now.
+	// A file that is too large to be merged must be compressed now, unless its runs are so short that a join will come.
 	var total int64
 	for i := range spans {
 		total += spans[i].tail.Bytes
 	}
+	isRewritten := total < max(fl.engine.Config.SegmentBytes/8*7, int64(len(spans))*joinTiers[1].runBytes/2)
 	for i := range spans {
-		spans[i].temporary = spans[i].temporary && total < fl.engine.Config.SegmentBytes/8*7
+		spans[i].temporary = spans[i].temporary && isRewritten
 	}
 	return spans, drop
 }
@@ -270,6 +280,7 @@ func (fl *Flusher) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ [
 
 // addSpans writes tails as runs, and collects their ids for the dedup index.
 func addSpans(w *segment.Writer, p *Pacer, spans []tailSpan, ids *dedup.Batch) error {
+	w.Grow(len(spans))
 	for i := range spans {
 		s := &spans[i]
 		w.Begin(s.queue, s.id)

@@ -342,28 +342,8 @@ func (l *IDLookup) Load() error {
 		}
 		l.parts[key] = part
 	}
-	for key, n := range l.timeReads {
-		if err := l.read(n, func(r *segment.Reader) error {
-			found, err := firstInRun(r, &n, key.at)
-			if err == nil {
-				l.times[key] = found
-			}
-			if at, known := found.At(found.From); known { // retention asks for it next
-				l.timestamps[state.Address{Partition: n.owner, Offset: found.From}] = at
-			}
-			return err
-		}); err != nil {
-			return l.failed(&n, err)
-		}
-	}
-	for at, n := range l.timestampReads {
-		if err := l.read(n, func(r *segment.Reader) error {
-			return r.Stamps(n.entry(), at.Offset, func(first queend.Offset, times []int64) {
-				l.timestamps[at] = times[at.Offset-first]
-			})
-		}); err != nil {
-			return l.failed(&n, err)
-		}
+	if failed, err := l.loadTimes(); err != nil {
+		return l.failed(failed, err)
 	}
 	for _, n := range l.findReads {
 		if err := l.read(n.runRead, func(r *segment.Reader) error {
@@ -394,9 +374,23 @@ func (l *IDLookup) failed(n *runRead, err error) error {
 }
 
 func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
-	err := l.store.read(n.key.file, intent{job: l.job, patience: l.Patience}, fn)
+	return namingFile(n.key.file, l.store.read(n.key.file, intent{job: l.job, patience: l.Patience}, fn))
+}
+
+// readInSequence returns a form of read for many short runs, in the order of their positions.
+func (l *IDLookup) readInSequence() func(runRead, func(*segment.Reader) error) error {
+	readers := l.store.Files.sequential()
+	return func(n runRead, fn func(*segment.Reader) error) error {
+		if state.IsObject(n.key.file) {
+			return l.read(n, fn)
+		}
+		return namingFile(n.key.file, readers.use(n.key.file, fn))
+	}
+}
+
+func namingFile(id queend.FileID, err error) error {
 	if err != nil && !errors.Is(err, segment.ErrDamaged) && !IsBucketFailure(err) {
-		return fmt.Errorf("segment file %d: %w", n.key.file, err)
+		return fmt.Errorf("segment file %d: %w", id, err)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 
 	"queend"
@@ -30,6 +31,61 @@ func firstInRun(r *segment.Reader, n *runRead, at int64) (found state.Timestamps
 		})
 	}
 	return found, err
+}
+
+// manyTimeReads is the number of reads from which those of retention use sequentialReaders.
+const manyTimeReads = 32
+
+// loadTimes does the reads that the queries of this file have noted. With an error it returns the one that has failed.
+func (l *IDLookup) loadTimes() (failed *runRead, err error) {
+	read := l.read
+	if l.isForRetention() && len(l.timeReads)+len(l.timestampReads) >= manyTimeReads {
+		read = l.readInSequence() // it examines neighbouring partitions, whose runs are neighbours too
+	}
+	for _, key := range inFileOrder(l.timeReads) {
+		n := l.timeReads[key]
+		if err := read(n, func(r *segment.Reader) error {
+			found, err := firstInRun(r, &n, key.at)
+			if err == nil {
+				l.times[key] = found
+			}
+			if at, known := found.At(found.From); known { // retention asks for it next
+				l.timestamps[state.Address{Partition: n.owner, Offset: found.From}] = at
+			}
+			return err
+		}); err != nil {
+			return new(n), err
+		}
+	}
+	for _, at := range inFileOrder(l.timestampReads) {
+		n := l.timestampReads[at]
+		if err := read(n, func(r *segment.Reader) error {
+			return r.Stamps(n.entry(), at.Offset, func(first queend.Offset, times []int64) {
+				l.timestamps[at] = times[at.Offset-first]
+			})
+		}); err != nil {
+			return new(n), err
+		}
+	}
+	return nil, nil
+}
+
+// inFileOrder returns the keys of some reads, by the positions of their runs.
+func inFileOrder[K comparable](reads map[K]runRead) []K {
+	type placed struct {
+		key K
+		pos uint64
+	}
+	all := make([]placed, 0, len(reads))
+	for key, n := range reads {
+		all = append(all, placed{key, n.run.Pos})
+	}
+	slices.SortFunc(all, func(a, b placed) int { return cmp.Compare(a.pos, b.pos) })
+	keys := make([]K, len(all))
+	for i := range all {
+		keys[i] = all[i].key
+	}
+	return keys
 }
 
 // FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.

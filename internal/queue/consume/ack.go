@@ -197,17 +197,15 @@ func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 // of items that are already rejected or name an unknown partition.
 func (a *ackPlan) calls(items []AckItem, results []AckResult) (calls []ackCall) {
 	found, indexes := a.buffers.calls, make([]int, len(items))
+	calls = make([]ackCall, 0, min(len(items), MaxPopPartitions))
 	clear(found)
 	for first, end := 0, 0; first < len(items); first = end {
 		it := &items[first]
-		if first%state.PrefetchStep == 0 {
-			a.prefetch(items[first:min(first+state.PrefetchStep, len(items))])
-		}
 		for end = first; end < len(items) && it.sharesCall(&items[end]); end++ {
 			indexes[end] = end
 		}
 		at := indexes[first:end:end]
-		p, problem := a.partition(it.Partition)
+		p, problem := a.partition(it)
 		key := callKey{p, it.Lease}
 		switch earlier, known := found[key]; {
 		case it.Refused != "" || p == nil:
@@ -222,17 +220,6 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) (calls []ackCall) 
 		}
 	}
 	return calls
-}
-
-// prefetch loads the partitions of some items, if each seems to have its own.
-func (a *ackPlan) prefetch(items []AckItem) {
-	if len(items) < 2 || items[0].Partition == items[1].Partition {
-		return
-	}
-	a.svc.state.PrefetchByUUID(len(items), func(i int) queend.ID {
-		id, _ := queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
-		return id
-	})
 }
 
 func (it *AckItem) sharesCall(other *AckItem) bool {
@@ -281,9 +268,8 @@ func (a *ackPlan) settleOrdered(target *ackTarget, lease string, entries []ackEn
 		}
 		return a.ackTogether(target, false, entries)
 	}
-	id, err := queend.ParseID(lease)
-	switch {
-	case err != nil || id.IsZero():
+	switch id := a.parseLease(lease); {
+	case id.IsZero():
 	case target.cursor.Leased(a.rec.Timestamp) && target.cursor.Inflight.Lease == id:
 		for i := range entries {
 			entries[i].ownsLease = true

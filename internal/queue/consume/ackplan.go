@@ -30,6 +30,11 @@ type ackPlan struct {
 	buffers  *ackBuffers
 	counted  bool // an earlier part has added the request to the totals
 
+	lease     queend.ID // see leased
+	leaseIDs  *leaseIDs
+	leaseText string // see parseLease
+	parsed    queend.ID
+
 	envelopes map[*byte][]byte // encrypted results, by the first byte of the original
 
 	unread    int   // items that were refused because of the bucket; see runAroundBucket
@@ -188,11 +193,8 @@ func (a *ackPlan) commitWhole() queend.LSN {
 	return a.svc.engine.CommitWithTime(a.rec) // the record is empty if it has only riders that read
 }
 
-// account updates the caches and metrics for a target, once it is certain that its acks will commit.
+// account updates the metrics for a target, once it is certain that its acks will commit.
 func (a *ackPlan) account(target *ackTarget) {
-	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
-		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})
-	}
 	if target.exhausted > 0 {
 		a.svc.delivery.NoteExhausted(target.Partition, target.Group, target.exhausted, a.rec.Timestamp)
 	}
@@ -264,14 +266,27 @@ func (a *ackPlan) count(items []AckItem, results []AckResult) {
 	}
 }
 
-// partition resolves a public partition id. Another tenant's partition gets the same error as a
-// missing one.
-func (a *ackPlan) partition(public string) (*state.Partition, string) {
-	id, err := queend.ParseID(public)
+// parseLease is the function of that name for the items of a request, which mostly share their lease.
+func (a *ackPlan) parseLease(text string) queend.ID {
+	if text != a.leaseText {
+		a.leaseText, a.parsed = text, parseLease(text)
+	}
+	return a.parsed
+}
+
+// partition resolves the partition of an item. Another tenant's partition gets the same error as a missing one.
+func (a *ackPlan) partition(it *AckItem) (*state.Partition, string) {
+	id, err := queend.ParseID(it.Partition)
 	if err != nil {
 		return nil, "malformed partitionId"
 	}
-	if p := a.svc.state.PartitionByUUID(id); p != nil && p.Queue.Tenant == a.tenant {
+	var p *state.Partition
+	if batch := a.leased(a.parseLease(it.Lease)).of(id); batch != nil { // it spares the cache misses of the index
+		p = a.svc.state.Partitions.Get(batch.partition)
+	} else {
+		p = a.svc.state.PartitionByUUID(id)
+	}
+	if p != nil && p.Queue.Tenant == a.tenant {
 		return p, ""
 	}
 	if a.tenant != state.DefaultTenant {
@@ -297,7 +312,7 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	target.GroupPartition, target.cursor = ref, pos.CursorFor(g)
 	target.before = target.cursor
 	if target.cursor.Leased(a.rec.Timestamp) {
-		target.batch, _ = a.svc.Batches.Get(cursorKey{p.ID, g.ID})
+		target.batch = a.leased(target.cursor.Inflight.Lease).of(p.UUID)
 	}
 	a.targets[ref] = target
 	a.order = append(a.order, target)
@@ -478,7 +493,7 @@ func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi 
 	if target.batch.covers(since, lo, hi) {
 		// A gap may have the id too. That matters only if no pending message has it.
 		at, found := target.batch.find(txn, lo, hi)
-		firstPending := found && !target.cursor.IsDone(at) && target.batch.lease == target.before.Inflight.Lease
+		firstPending := found && !target.cursor.IsDone(at)
 		if target.batch.offsets == nil || firstPending {
 			return at, found
 		}

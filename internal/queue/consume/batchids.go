@@ -1,31 +1,33 @@
 package consume
 
 import (
-	"slices"
+	"math/bits"
 
 	"queend"
 	"queend/segment"
 )
 
-// batchIDs caches the transaction ids of a leased batch, so that its acks need not read from disk
-// again. The id at an offset never changes, so an entry stays correct whatever happens to the
-// lease.
-type batchIDs struct {
-	from   queend.Offset // the offset of the first message
-	oldest int64         // the timestamp of the first message, which is the oldest
-	text   []byte        // all ids, concatenated
-	ends   []uint32      // where each id ends in text
-	// offsets are those of a batch with gaps, whose ids are not known. They are nil if it has none.
-	offsets []queend.Offset
-	lease   queend.ID     // under which those gaps are done
-	end     queend.Offset // the offset after the last message
-	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower
-	// indexes were inserted first.
-	slots []uint32
+// leaseIDs caches the transaction ids that a pop has leased from ordered partitions, so that its acks need not read
+// from disk again. The id at an offset never changes, so an entry stays correct whatever happens to the lease.
+type leaseIDs struct {
+	batches []batchIDs
+	bytes   int // an estimate of its memory
+	last    int // the batch that was found last; the state lock guards it
+}
 
-	// The memory for a single UUID.
-	smallText  [36]byte
-	smallTable [5]uint32
+// batchIDs is the part of leaseIDs for one partition.
+type batchIDs struct {
+	partition queend.PartitionID
+	uuid      queend.ID
+	from, end queend.Offset // of the first message, and after the last
+	oldest    int64         // the timestamp of the first message, which is the oldest
+	text      []byte        // all ids, concatenated
+	ends      []uint32      // where each id ends in text
+	// offsets are those of a batch with gaps, which are done. They are nil if it has none.
+	offsets []queend.Offset
+	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower
+	// indexes were inserted first. It is empty if there is only one id.
+	slots []uint32
 }
 
 // cursorKey identifies a cursor. Ids are never reused, so a stale key is harmless.
@@ -34,45 +36,97 @@ type cursorKey struct {
 	group     queend.GroupID
 }
 
-// batchIDBytes bounds the cache of batchIDs. On a miss, the store is searched.
-const batchIDBytes = 16 << 20
+const (
+	// batchIDBytes bounds the cache of leaseIDs. On a miss, the store is searched.
+	batchIDBytes = 16 << 20
+	// batchBytes is the size of a batchIDs.
+	batchBytes = 144
+)
 
-// batchIDsOf copies the ids of one or more messages. It returns nil if they exceed the cache.
-func batchIDsOf(messages []Delivered) *batchIDs {
-	size := 0
-	for i := range messages {
-		size += len(messages[i].TxnID)
+// leaseIDsOf copies the ids of a pop's messages. It returns nil if all are jobs, or if the ids exceed the cache.
+func leaseIDsOf(res *PopResult) *leaseIDs {
+	textBytes, numbers := 0, 0
+	for _, messages := range res.orderedBatches {
+		numbers += len(messages) + slotsFor(len(messages))
+		for i := range messages {
+			textBytes += len(messages[i].TxnID)
+		}
 	}
-	if size > batchIDBytes {
+	if numbers == 0 || textBytes > batchIDBytes {
 		return nil
 	}
-	slots := 4
-	for slots < 2*len(messages) {
-		slots *= 2
+	l := &leaseIDs{batches: make([]batchIDs, 0, len(res.giveBack))}
+	l.bytes = (1+len(res.giveBack))*batchBytes + textBytes + 4*numbers
+	text, table := make([]byte, 0, textBytes), make([]uint32, numbers)
+	for partition, messages := range res.orderedBatches {
+		n, slots := len(messages), slotsFor(len(messages))
+		l.batches = append(l.batches, batchIDs{partition: partition, text: text, ends: table[:0], slots: table[n:][:slots]})
+		b := &l.batches[len(l.batches)-1]
+		b.fill(messages)
+		text, table = b.text[len(b.text):], table[n+slots:]
+		l.bytes += 8 * cap(b.offsets)
 	}
-	b := &batchIDs{from: messages[0].Offset, end: messages[len(messages)-1].Offset + 1, oldest: messages[0].Time}
-	both := slices.Grow(b.smallTable[:0], len(messages)+slots)[:len(messages)+slots]
-	b.text, b.ends, b.slots = slices.Grow(b.smallText[:0], size), both[:0:len(messages)], both[len(messages):]
+	return l
+}
+
+// orderedBatches yields the messages of each ordered partition.
+func (res *PopResult) orderedBatches(yield func(queend.PartitionID, []Delivered) bool) {
+	rest := res.Messages
+	for i := range res.giveBack {
+		c := &res.giveBack[i]
+		if c.jobs == nil && !yield(c.partition.ID, rest[:c.messages]) {
+			return
+		}
+		rest = rest[c.messages:]
+	}
+}
+
+// slotsFor returns the size of a hash table that n ids fill at most half.
+func slotsFor(n int) int {
+	if n == 1 {
+		return 0
+	}
+	return 2 << bits.Len(uint(n-1))
+}
+
+// fill stores one or more messages in the memory that b has been given.
+func (b *batchIDs) fill(messages []Delivered) {
+	first := &messages[0]
+	b.uuid, b.from, b.end, b.oldest = first.PartitionUUID, first.Offset, messages[len(messages)-1].Offset+1, first.Time
 	hasGaps := int64(b.end-b.from) > int64(len(messages))
 	for i := range messages {
 		if hasGaps {
 			b.offsets = append(b.offsets, messages[i].Offset)
 		}
-		txn := messages[i].TxnID
-		b.text = append(b.text, txn...)
+		b.text = append(b.text, messages[i].TxnID...)
 		b.ends = append(b.ends, uint32(len(b.text)))
-		at := segment.Hash(txn) & uint64(slots-1)
+		if len(b.slots) == 0 {
+			return
+		}
+		mask := uint64(len(b.slots) - 1)
+		at := segment.Hash(messages[i].TxnID) & mask
 		for b.slots[at] != 0 {
-			at = (at + 1) & uint64(slots-1)
+			at = (at + 1) & mask
 		}
 		b.slots[at] = uint32(i) + 1
 	}
-	return b
 }
 
-// size estimates b's memory in bytes.
-func (b *batchIDs) size() int {
-	return 192 + cap(b.text) + 8*cap(b.offsets) + 4*(cap(b.ends)+cap(b.slots))
+// of returns the batch of a partition, or nil. l may be nil. The search begins where the last has ended, because most
+// acks keep the order of the pop.
+func (l *leaseIDs) of(partition queend.ID) *batchIDs {
+	if l == nil {
+		return nil
+	}
+	for range l.batches {
+		if b := &l.batches[l.last]; b.uuid == partition {
+			return b
+		}
+		if l.last++; l.last == len(l.batches) {
+			l.last = 0
+		}
+	}
+	return nil
 }
 
 // covers reports whether b spans all offsets in [lo, hi] and none is older than since.
@@ -82,6 +136,12 @@ func (b *batchIDs) covers(since int64, lo, hi queend.Offset) bool {
 
 // find returns the lowest offset of txn in [lo, hi], which b must cover.
 func (b *batchIDs) find(txn []byte, lo, hi queend.Offset) (queend.Offset, bool) {
+	if len(b.slots) == 0 {
+		if lo <= hi && string(b.text) == string(txn) {
+			return b.from, true
+		}
+		return queend.NoOffset, false
+	}
 	mask := uint64(len(b.slots) - 1)
 	for at := segment.Hash(txn) & mask; b.slots[at] != 0; at = (at + 1) & mask {
 		i := b.slots[at] - 1
@@ -109,17 +169,16 @@ func (p *popPlan) cacheBatchIDs() {
 	if p.result.LeaseID.IsZero() || p.req.Receive != nil {
 		return
 	}
-	rest := p.result.Messages
-	for i := range p.result.giveBack {
-		c := &p.result.giveBack[i]
-		own := rest[:c.messages]
-		rest = rest[c.messages:]
-		if c.jobs != nil {
-			continue
-		}
-		if ids := batchIDsOf(own); ids != nil {
-			ids.lease = p.result.LeaseID
-			p.svc.Batches.Put(cursorKey{c.partition.ID, c.group.ID}, ids, ids.size())
-		}
+	if ids := leaseIDsOf(&p.result); ids != nil {
+		p.svc.Batches.Put(p.result.LeaseID, ids, ids.bytes)
 	}
+}
+
+// leased returns the cached ids of a lease, or nil. Most requests have one lease, so it remembers the last.
+func (a *ackPlan) leased(lease queend.ID) *leaseIDs {
+	if lease != a.lease {
+		a.lease = lease
+		a.leaseIDs, _ = a.svc.Batches.Get(lease)
+	}
+	return a.leaseIDs
 }

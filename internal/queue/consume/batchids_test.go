@@ -7,8 +7,33 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/state"
 	"queend/segment"
 )
+
+// amongOthers returns the cached ids of a batch that a pop has claimed together with other partitions, and with jobs.
+func amongOthers(rnd *rand.Rand, batch []Delivered) *batchIDs {
+	var res PopResult
+	partitions := 1 + rnd.IntN(5)
+	own := rnd.IntN(partitions)
+	for n := range partitions {
+		messages, c := batch, claimed{partition: &state.Partition{UUID: queend.ID{byte(n + 1)}}}
+		if n != own {
+			messages = slices.Repeat([]Delivered{{Message: &segment.Message{TxnID: []byte("1")}}}, 1+rnd.IntN(3))
+			if rnd.IntN(2) == 0 {
+				c.jobs = make([]claimedJob, len(messages))
+			}
+		}
+		for _, m := range messages {
+			res.Messages = append(res.Messages, Delivered{m.Message, &DeliveredFrom{PartitionUUID: c.partition.UUID}})
+		}
+		c.messages = len(messages)
+		res.giveBack = append(res.giveBack, c)
+	}
+	all := leaseIDsOf(&res)
+	all.of(queend.ID{byte(1 + rnd.IntN(6))}) // moves the start of the search
+	return all.of(queend.ID{byte(own + 1)})
+}
 
 func TestBatchIDsAgreeWithALookAtEveryMessage(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))
@@ -19,7 +44,7 @@ func TestBatchIDsAgreeWithALookAtEveryMessage(t *testing.T) {
 			txn := fmt.Appendf(nil, "%.*d", rnd.IntN(3), rnd.IntN(30)) // repeated, and empty ones too
 			messages[i].Message = &segment.Message{Offset: from + queend.Offset(i), Time: int64(100 + i), TxnID: txn}
 		}
-		ids := batchIDsOf(messages)
+		ids := amongOthers(rnd, messages)
 		for range 100 {
 			txn := fmt.Appendf(nil, "%.*d", rnd.IntN(3), rnd.IntN(30))
 			lo, hi := from+queend.Offset(rnd.IntN(len(messages))), from+queend.Offset(rnd.IntN(len(messages)))

@@ -96,10 +96,14 @@ func (cl *popClaim) takeMoved() (moved bool) {
 // growFor allocates the record and the result once for all candidates.
 func (cl *popClaim) growFor(rec *state.Record) {
 	picked, res := cl.pop.picker.picked, &cl.pop.result
-	messages := 0
+	messages, ordered := 0, 0
 	for _, c := range picked {
 		messages += len(c.msgs)
+		if c.jobs == nil {
+			ordered++
+		}
 	}
+	cl.pop.ordered.origins = make([]DeliveredFrom, 0, ordered)
 	rec.Encoder.Grow(len(picked) * state.CursorBytes)
 	res.Messages = slices.Grow(res.Messages, messages)
 	res.giveBack = slices.Grow(res.giveBack, len(picked))

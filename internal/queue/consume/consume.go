@@ -25,7 +25,7 @@ type Service struct {
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 
-	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the transaction ids of leased batches, for their acks
+	Batches   *dedup.Cache[queend.ID, *leaseIDs]         // the transaction ids of leased batches, for their acks
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
 	windows   *dedup.Cache[windowKey, *jobWindow]        // jobs that were read ahead
 	jobReads  map[windowKey]*jobRead                     // the state lock guards it
@@ -47,7 +47,7 @@ type Service struct {
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
 		engine: e, state: e.State, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
-		Batches:   dedup.NewCache[cursorKey, *batchIDs](int(engine.FitCache(&e.Config, batchIDBytes))),
+		Batches:   dedup.NewCache[queend.ID, *leaseIDs](int(engine.FitCache(&e.Config, batchIDBytes))),
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](int(engine.FitCache(&e.Config, bookmarkBytes))),
 		windows:   dedup.NewCache[windowKey, *jobWindow](int(engine.FitCache(&e.Config, windowCacheBytes))),
 		jobReads:  map[windowKey]*jobRead{},
@@ -56,6 +56,7 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 	}
 	svc.errorForm = svc.storedError
 	svc.Timeouts.init(e)
+	dl.OnLeaseEnd = func(lease queend.ID) { svc.Batches.Drop(lease) }
 	return svc
 }
 

@@ -17,6 +17,8 @@ type orderedClaim struct {
 	svc   *Service
 	req   *PopRequest
 	claim *popClaim
+
+	origins []DeliveredFrom // the memory for those of the result
 }
 
 // carryOut adds what a verdict on a candidate changes to the record and the result.
@@ -82,7 +84,8 @@ func (oc *orderedClaim) lease(rec *state.Record, c *candidate, lease queend.ID) 
 	} else {
 		rec.AddCursor(c.partition.ID, &cur)
 	}
-	from := new(deliveredFrom(c.partition))
+	oc.origins = append(oc.origins, deliveredFrom(c.partition))
+	from := &oc.origins[len(oc.origins)-1]
 	from.Attempt, from.marks = 1, cur.Marks()
 	if !oc.req.AutoAck {
 		from.Attempt = int(cur.Inflight.Attempts)

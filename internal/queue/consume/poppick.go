@@ -34,8 +34,13 @@ type popPicker struct {
 	refillEnd int64 // the deadline for refilling the batch
 }
 
-// beginAttempt begins the count of what the pop examines in one hold of the lock.
-func (pk *popPicker) beginAttempt() { pk.examined = 0 }
+// beginAttempt begins the count of what the pop examines in one hold of the lock, and forgets the last verdicts.
+func (pk *popPicker) beginAttempt() {
+	pk.examined = 0
+	for _, c := range pk.picked {
+		c.deliversAt = 0
+	}
+}
 
 func (pk *popPicker) countExamined(n int) { pk.examined += n }
 
@@ -169,7 +174,12 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 
 // prepare returns the verdict on a candidate as if it had the whole response to itself.
 func (pk *popPicker) prepare(c *candidate) popVerdict {
-	return pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
+	v := pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
+	c.deliversAt = 0
+	if v.action == actionDeliver && c.jobs == nil && v.passTo == 0 && len(v.unwanted) == 0 {
+		c.deliversAt = c.max
+	}
+	return v
 }
 
 // limit sets the most messages of a candidate, given how many the pop still wants. It returns false if a flow

@@ -89,7 +89,7 @@ func (a *ackPlan) encryptResults(items []*AckItem) {
 		var confidential []*AckItem
 		a.svc.engine.Locked(func() {
 			for _, it := range some {
-				if p, _ := a.partition(it.Partition); p != nil && p.Queue.Options.EncryptionEnabled {
+				if p, _ := a.partition(it); p != nil && p.Queue.Options.EncryptionEnabled {
 					confidential = append(confidential, it)
 				}
 			}

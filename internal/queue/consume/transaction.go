@@ -254,7 +254,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 		if it == nil {
 			continue
 		}
-		p, problem := x.partition(it.Partition)
+		p, problem := x.partition(it)
 		if p == nil {
 			results[i].Error = problem
 			continue

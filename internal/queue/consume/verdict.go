@@ -60,12 +60,21 @@ func (r *room) notePrecedence(c *candidate, v *popVerdict, now int64) {
 	}
 }
 
+// stillDelivers reports whether the verdict for which a candidate was picked stands. The state and the time are the
+// same, but earlier candidates may have taken room, or begun a trial that this one must stay apart from (A3).
+func (c *candidate) stillDelivers(left *room) bool {
+	picked := c.deliversAt
+	c.deliversAt = 0 // the claim changes the state
+	return picked == c.max && payloadBytes(c.msgs) <= left.payloadBytes && !delivery.HasSuspects(c.group)
+}
+
 // decide returns the final verdict, in which the limits of the pop may overrule that of prepare.
 func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 	full := left.batch <= 0 || left.partitions <= 0 || left.payloadBytes <= 0 || left.otherBytes <= 0
 	c.noRoom = full || !cl.pop.picker.limit(c, left.batch)
 	crowdedOut := c.noRoom && c.reserved > 0
 	if c.postponed || crowdedOut {
+		c.deliversAt = 0
 		return popVerdict{action: actionRequeue}
 	}
 	if c.noRoom { // passing takes no token, no place and no room in the batch (FL23)
@@ -73,7 +82,10 @@ func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 	} else if cl.pop.jobsArePartitions() && c.partition.HoldsJobs() {
 		c.max = min(c.max, left.partitions)
 	}
-	v := cl.prepare(c, left.payloadBytes)
+	v := popVerdict{action: actionDeliver}
+	if !c.stillDelivers(left) {
+		v = cl.prepare(c, left.payloadBytes)
+	}
 	if leavesJobs := v.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {
 		left.batch = 0 // the candidates after it may be less urgent (P4)
 	}

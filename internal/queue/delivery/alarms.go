@@ -5,8 +5,8 @@ import "queend"
 // alarms holds, for each partition of a group, the time of its readiness timer, so that a
 // partition needs no second timer for a later time. The zero value is empty.
 //
-// A negative time is a muted timer, which fires without effect. Nearly every lease is acked, and
-// examining the partition at the lease's end would load it and its cursor from memory for nothing.
+// A negative time is a muted timer, which fires without effect. Nearly every job is acked, and
+// examining the partition at its lease's end would load it and its cursor from memory for nothing.
 type alarms map[queend.PartitionID]int64
 
 // set asks for the partition to be examined at due or earlier, and reports whether that needs a

@@ -14,12 +14,15 @@ type Dispatcher struct {
 	engine *engine.Engine
 	state  *state.State
 
-	leases   map[queend.ID]lease
+	leases   map[queend.ID]*lease
+	ends     leaseEnds
 	waiters  map[uint64]*Waiter // by arrival number
 	arrivals uint64
 	turns    uint64 // see ByPriority
 	Fetches  fetchWaiters
 	Closing  bool // no request may park any more
+
+	OnLeaseEnd func(queend.ID) // called when a lease holds nothing any more
 
 	OpenJobsBytes int64                       // an estimate of the memory of all open jobs
 	lapsed        recent[queend.ID, struct{}] // see Lapsed
@@ -47,12 +50,13 @@ type Dispatcher struct {
 func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
 		engine: e, state: e.State, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
-		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
+		leases: map[queend.ID]*lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
 		unions: map[*state.Partition]jobUnion{}, wide: map[*state.Group]bool{},
 	}
 	d.readinessTimer = e.Wheel.Register(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.Wheel.Register(d.onWaiterTimer), e.Wheel.Register(d.onWaiterTimer)
 	d.pauseTimer, d.flowTimer = e.Wheel.Register(d.onPauseTimer), e.Wheel.Register(d.onFlowTimer)
+	d.ends = leaseEnds{timer: e.Wheel.Register(d.onLeaseTimer), armedAt: state.Never}
 	return d
 }
 
@@ -110,15 +114,13 @@ func Of(g *state.Group) *Group {
 	return g.Local.(*Group)
 }
 
-// onReadinessTimer examines a partition whose lease or delay may have ended. After a lease has
-// expired (see state.Cursor.Leased), this is what offers the partition to the group again.
+// onReadinessTimer examines a partition whose delay may have ended, or the lease of one of its jobs.
 func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
 	g := d.state.Groups[queend.GroupID(k.B)]
 	if g == nil || !Of(g).Alarms.Fire(queend.PartitionID(k.A), now) {
 		return
 	}
 	if p := d.state.Partitions.Get(queend.PartitionID(k.A)); p != nil {
-		d.noteExpiry(p.Cursors.Find(g.ID), now)
 		d.UpdateReadiness(p, g)
 	}
 }

@@ -16,10 +16,10 @@
 //	policy.go, offer.go, pinned.go    groups with a flow policy or priorities, and waking their pops
 //	reads.go                          the reads from disk during which a partition is in no ready queue
 //	hint.go                           what pops have read from disk about one that is not
-//	alarms.go, pause.go               looking again when a lease, a delay or a pause ends
+//	alarms.go, pause.go               looking again when a delay, the lease of a job or a pause ends
 //	waiter.go, fetchwaiters.go        parked pops and fetches
 //	labels.go                         pops that discover their queues
-//	leases.go                         the partitions that each lease holds
+//	leases.go, leaseends.go           the partitions that each lease holds, and looking again when it ends
 //	isolation.go, trials.go           keeping apart the messages that may crash their workers
 //	suspectline.go                    the order in which those take turns
 //	jobindex.go, jobobserve.go        the open jobs of a parallel queue, by their times and leases

@@ -225,3 +225,17 @@ func (pos Position) jobPriority(g *state.Group, p *state.Partition) uint8 {
 	}
 	return p.PriorityFrom(pos.Next)
 }
+
+// leaseStep is the interval of the early lease checks. It equals a slot of the timing wheel, so
+// all checks of one interval share a wake-up.
+const leaseStep = 1 << 16
+
+// nextLeaseCheck returns when to examine a lease that ends at until. The first check is up to 65
+// ms early and shared with other leases. Only a lease that is still held then gets a timer for its
+// exact end. Otherwise every pop would cause one more wake-up, long after its ack.
+func nextLeaseCheck(until, now int64) int64 {
+	if early := until - until%leaseStep; early > now {
+		return early
+	}
+	return until
+}

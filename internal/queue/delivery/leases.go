@@ -20,6 +20,8 @@ type lease struct {
 	holder  *Worker // nil if the lease is from before the last start
 	expired bool    // the expiry has been counted in the holder's Expired
 	cutTo   int64   // the latest time to which the holder has cut a timeout short, or 0
+
+	examineAt int64 // its deadline in leaseEnds, or state.Never
 }
 
 // maybeLeased returns a superset of the partitions on which a group has a lease. It searches the
@@ -65,6 +67,7 @@ func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cu
 	if cur.HasLease() {
 		Of(g).leased++
 		d.addHeld(cur.Inflight.Lease, GroupPartition{p, g})
+		d.watchLease(cur.Inflight)
 	}
 }
 
@@ -77,13 +80,19 @@ func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state
 
 func (d *Dispatcher) addHeld(id queend.ID, at GroupPartition) {
 	l := d.leases[id]
+	if l == nil {
+		l = &lease{examineAt: state.Never}
+		d.leases[id] = l
+	}
 	l.held = append(l.held, at)
-	d.leases[id] = l
 }
 
 func (d *Dispatcher) dropHeld(id queend.ID, at GroupPartition) {
 	l := d.leases[id]
-	if len(l.held) > 0 && l.held[0] == at { // most acks keep the order of the pop
+	if l == nil {
+		return
+	}
+	if l.held[0] == at { // most acks keep the order of the pop
 		l.held = l.held[1:]
 	} else {
 		l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x == at })
@@ -91,14 +100,19 @@ func (d *Dispatcher) dropHeld(id queend.ID, at GroupPartition) {
 	if len(l.held) == 0 {
 		l.noteEnded()
 		delete(d.leases, id)
-	} else {
-		d.leases[id] = l
+		d.ends.deadlines.Remove(id)
+		d.OnLeaseEnd(id)
 	}
 }
 
 // LeasedBy returns the partitions that a lease holds, even if it has expired, and those in which it holds jobs. The
 // slice is valid until the next commit.
-func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease].held }
+func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition {
+	if l := d.leases[lease]; l != nil {
+		return l.held
+	}
+	return nil
+}
 
 // Leases yields each lease with what it holds, as LeasedBy does. As with any Go map, leases may come and go
 // meanwhile, so the caller may release the lock between two of them.

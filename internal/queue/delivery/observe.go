@@ -106,6 +106,8 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 	if !old.HasLease() || !cur.HasLease() || old.Inflight.Lease != cur.Inflight.Lease {
 		d.leaseDropped(p, g, old)
 		d.leaseHeld(p, g, cur)
+	} else {
+		d.watchLease(cur.Inflight) // it may end earlier now
 	}
 	if old == nil || cur == nil || cur.Committed != old.Committed { // a seek or a skip may have passed the damage
 		delete(Of(g).Damaged, p.ID)

@@ -103,17 +103,13 @@ func PriorityOf(g *state.Group, p *state.Partition) uint8 {
 
 // UpdateAllGroups is UpdateReadiness for every group of the partition's queue.
 func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
-	if len(p.Queue.Groups) == 0 {
-		return
-	}
-	now := d.engine.Now() // only once, because reading the clock costs as much as the rest
 	for g := range p.Queue.AllGroups {
-		d.updateReadinessAt(p, g, now)
+		d.UpdateReadiness(p, g)
 	}
 }
 
-// ReadinessOf returns the readiness of a partition, and if it has to wait, when to examine it again. It
-// uses memory only. If it would need the disk it returns Ready, and the pop finds out.
+// ReadinessOf returns the readiness of a partition, and when to examine it again if it waits for anything but its
+// lease. It uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
 	cur := p.Cursors.Find(g.ID)
 	if cur.Parallel(p) {
@@ -125,13 +121,11 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 func (d *Dispatcher) orderedReadiness(
 	p *state.Partition, g *state.Group, cur *state.Cursor, now int64,
 ) (Readiness, int64) {
-	switch unconverted := cur.Unconverted(p); {
-	case unconverted && cur.Leased(now): // a pop converts it, but may have to wait for the place of this lease
-		return Ready, cur.Inflight.LeaseUntil
-	case unconverted:
+	switch {
+	case cur.Unconverted(p): // a pop converts it
 		return Ready, 0
 	case cur.Leased(now):
-		return Waiting, nextLeaseCheck(cur.Inflight.LeaseUntil, now)
+		return Waiting, 0
 	}
 	pos, exact := PositionOf(nil, g, p)
 	if !exact {
@@ -155,20 +149,6 @@ func (d *Dispatcher) orderedReadiness(
 		return Isolated, until
 	}
 	return Ready, 0
-}
-
-// leaseStep is the interval of the early lease checks. It equals a slot of the timing wheel, so
-// all checks of one interval share a wake-up.
-const leaseStep = 1 << 16
-
-// nextLeaseCheck returns when to examine a lease that ends at until. The first check is up to 65
-// ms early and shared with other leases. Only a lease that is still held then gets a timer for its
-// exact end. Otherwise every pop would cause one more wake-up, long after its ack.
-func nextLeaseCheck(until, now int64) int64 {
-	if early := until - until%leaseStep; early > now {
-		return early
-	}
-	return until
 }
 
 // VisibleAt returns when the first pending message may be delivered, given its timestamp (R50,

@@ -24,6 +24,9 @@ func isolationOf(g *state.Group) *isolation {
 	return Of(g).isolation
 }
 
+// HasSuspects reports whether a group has messages that are suspected of crashing its workers.
+func HasSuspects(g *state.Group) bool { return Of(g).isolation != nil }
+
 // losses returns how many deliveries the next message has lost, if the partition has no live lease.
 func (pos Position) losses() int64 {
 	if f := pos.Cursor.InflightOrZero(); f.HeadOffset >= pos.Next {

@@ -86,7 +86,6 @@ func (d *Dispatcher) NoteHolder(id queend.ID, g *state.Group, w *Worker) {
 	}
 	if l, ok := d.leases[id]; ok { // jobs with a timeout of 0 have left it already
 		l.holder = w
-		d.leases[id] = l
 	}
 }
 
@@ -95,13 +94,6 @@ func (d *Dispatcher) NoteHolder(id queend.ID, g *state.Group, w *Worker) {
 func (d *Dispatcher) NoteCutShort(id queend.ID, end int64) {
 	if l, ok := d.leases[id]; ok {
 		l.cutTo = max(l.cutTo, end)
-		d.leases[id] = l
-	}
-}
-
-func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
-	if cur.HasLease() && !cur.Leased(now) {
-		d.chargeExpiry(cur.Inflight.Lease, cur.Inflight.Claimed, cur.Inflight.LeaseUntil)
 	}
 }
 
@@ -109,11 +101,11 @@ func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
 // timeout of 0 has no time that it could exceed.
 func (d *Dispatcher) chargeExpiry(id queend.ID, claimed, until int64) {
 	l := d.leases[id]
-	if w := l.holder; w != nil && !l.expired && until > max(l.cutTo, claimed) {
+	if l != nil && l.holder != nil && !l.expired && until > max(l.cutTo, claimed) {
+		w := l.holder
 		w.Expired++
 		w.Lately++
 		w.LastExpired, w.inTime, l.expired = until, 0, true
-		d.leases[id] = l
 	}
 }
 
@@ -134,8 +126,8 @@ func (d *Dispatcher) Holder(cur *state.Cursor) Caller {
 
 // HolderOf is Holder for a lease and the worker's name that is stored with it.
 func (d *Dispatcher) HolderOf(lease queend.ID, worker string) Caller {
-	if w := d.leases[lease].holder; w != nil {
-		return w.Caller
+	if l := d.leases[lease]; l != nil && l.holder != nil {
+		return l.holder.Caller
 	}
 	return Caller{Worker: worker}
 }

@@ -11,6 +11,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
+	"queend/sched"
 )
 
 // Service holds the work of the next round. Apart from running, the state lock guards it.
@@ -29,7 +30,9 @@ type Service struct {
 	deadLetters map[*state.Queue]bool // queues whose dead letters were added or removed
 	expiring    map[*state.Queue]bool // queues that may have dead letters with a time limit
 
-	timers     pageTimers
+	// timers has one deadline for each page of partitions (state.PageOf), for the first of them that may be due. One
+	// for each partition would be a third of the memory of a dormant one.
+	timers     sched.Deadlines[queend.PartitionID]
 	watchesAll bool // the partitions from before the start have their timers; running guards it
 }
 
@@ -38,7 +41,6 @@ func New(e *engine.Engine, st *store.Store, losses *LossCounter) *Service {
 	return &Service{
 		engine: e, state: e.State, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.TaskRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
-		timers: pageTimers{byPage: map[queend.PartitionID]*pageTimer{}},
 	}
 }
 
@@ -83,7 +85,7 @@ func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
 	const step = pageStep * state.PageSize
 	for more := true; more; {
 		var some []queend.PartitionID
-		svc.engine.LockedFor(engine.TaskRetention, func() { some = svc.timers.take(svc.engine.Now(), step) })
+		svc.engine.LockedFor(engine.TaskRetention, func() { some = svc.timers.Take(svc.engine.Now(), step) })
 		pages = append(pages, some...)
 		more = len(some) == step
 	}
@@ -108,7 +110,7 @@ func (svc *Service) dueIn(pages []queend.PartitionID) (due []queend.PartitionID)
 				}
 			}
 			if next != state.Never {
-				svc.timers.set(page, next)
+				svc.timers.Set(page, next)
 			}
 		}
 	})
@@ -142,7 +144,8 @@ func (svc *Service) Watch(p *state.Partition) {
 	due := svc.dueAt(p)
 	if due < cmp.Or(p.RetentionAt, state.Never) {
 		p.RetentionAt = due
-		svc.timers.set(p.ID, due)
+		page, _ := state.PageOf(p.ID)
+		svc.timers.Set(page, due)
 	}
 }
 
