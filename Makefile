@@ -325,7 +325,7 @@ bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged loa
 bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots and the README's table from the output kept in docs/results/benchmarks
 	rm -f docs/results/benchmarks/*.svg
 	./bin/bench report -in docs/results/benchmarks/results.jsonl,docs/results/benchmarks/soak.jsonl \
-	  -tables push-1,push-100,consume,both-20k,sustained,soak,dedup-spread,retained,orders,jobs-node,calls-node,calls-python,calls-go,calls-size,calls-operator,steps,steps-children,steps-long,steps-wide,steps-sleeping,restore,request-reply,cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
+	  -tables push-1,push-100,consume,both-20k,sustained,soak,dedup-spread,jobs-node,calls-node,calls-python,calls-go,steps,steps-children,restore,request-reply,cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
 	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks -readme README.md
 
 pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler

@@ -51,9 +51,9 @@ func (l *RowLine) judgeCalls(targets []Goal) {
 	}
 }
 
-// worstChecks returns one check for each target. In a row of calls, it is that of the worst call.
+// worstChecks returns one check for each target. In a row of several calls, it is that of the worst call.
 func (l *RowLine) worstChecks() []check {
-	if !l.hasCalls() {
+	if !l.hasSeveralCalls() {
 		return l.Checks
 	}
 	var worst []check

@@ -30,7 +30,7 @@ func Run(_ context.Context, args []string, out io.Writer) error {
 	page := flags.String("page", "", "Markdown page to write the tables into, between its marks; printed if empty")
 	plots := flags.String("plots", "", "directory for the plots, below that of the page; none if empty")
 	readme := flags.String("readme", "", "Markdown page to write the table of headline figures into, between its marks")
-	tables := flags.String("tables", "", "rows, by name and separated by commas, to show briefly; all in full if empty")
+	tables := flags.String("tables", "", "rows, by name and separated by commas, whose figures a summary shows; the full report if empty")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return err
@@ -88,6 +88,9 @@ func (d *Data) read(path string) error {
 				return err
 			}
 			row.run = max(len(d.Machines)-1, 0)
+			for i := range row.Results {
+				row.Results[i].run = row.run
+			}
 			d.put(row)
 		default:
 			return fmt.Errorf("a line of type %q", kind.Type)

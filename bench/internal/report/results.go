@@ -44,6 +44,8 @@ type Result struct {
 	Rounds  []load.Metrics            `json:"rounds,omitempty"`
 	Series  map[string][]load.Metrics `json:"series,omitempty"` // by the quantity that grows, which each point has as the metric x
 	Profile string                    `json:"profile,omitempty"`
+
+	run int // its index in Data.Machines; the calls of one row can be from several runs
 }
 
 // valid reports whether the result has usable metrics.

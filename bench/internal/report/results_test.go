@@ -77,7 +77,9 @@ func TestABriefReportHasEveryTargetAndOnlyTheChosenTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := map[string]bool{"| push-1 |": true, "### consume\n": true, "### push-1\n": false, "stolen": false}
+	shown := map[string]bool{
+		"| push-1 | rate against": true, "| consume | consume a backlog": true, "| push-1 | push,": false, "stolen": false,
+	}
 	for text, want := range shown {
 		if strings.Contains(page, text) != want {
 			t.Errorf("%q is shown: %v, want %v", text, !want, want)

@@ -17,10 +17,10 @@ import (
 type Data struct {
 	Machines []MachineLine
 	Rows     []RowLine
-	tables   []string // if set, only these rows get a table, which is brief
+	tables   []string // if set, the report is a summary, with the figures of only these rows
 }
 
-// detailed returns the rows that get a table and plots.
+// detailed returns the rows whose figures and plots are shown.
 func (d *Data) detailed() []RowLine {
 	omitted := func(l RowLine) bool { return d.tables != nil && !slices.Contains(d.tables, l.Name) }
 	return slices.DeleteFunc(slices.Clone(d.Rows), omitted)
@@ -66,8 +66,7 @@ type column struct {
 	digits        int
 }
 
-// mainColumns are those of a brief table.
-var mainColumns = []column{
+var columns = []column{
 	{"msg/s", "msg_per_s", 1, 0},
 	{"push p99 ms", "push_p99_us", 1000, 2},
 	{"end to end p50 ms", "e2e_p50_us", 1000, 2},
@@ -78,9 +77,6 @@ var mainColumns = []column{
 	{"idle CPU % of a core", "idle_cpu_pct", 1, 3},
 	{"RSS MB", "rss_mb", 1, 0},
 	{"disk MB", "disk_mb", 1, 0},
-}
-
-var columns = slices.Concat(mainColumns, []column{
 	{"push p50 ms", "push_p50_us", 1000, 2},
 	{"pop p50 ms", "take_p50_us", 1000, 2},
 	{"pop p99 ms", "take_p99_us", 1000, 2},
@@ -91,16 +87,19 @@ var columns = slices.Concat(mainColumns, []column{
 	{"written B/msg", "written_bytes_per_msg", 1, 0},
 	{"files", "files", 1, 0},
 	{"stolen %", "stolen_pct", 1, 1},
-})
+}
 
 // Markdown is the report as a page; plots are linked below dir, unless it is empty.
 func (d *Data) Markdown(dir string) string {
+	if d.tables != nil {
+		return d.summary(dir)
+	}
 	var b strings.Builder
 	for _, m := range d.Machines {
 		m.markdown(&b)
 	}
-	d.summary(&b)
-	for _, row := range d.detailed() {
+	d.targets(&b)
+	for _, row := range d.Rows {
 		d.section(&b, row, dir)
 	}
 	d.promises(&b)
@@ -125,8 +124,8 @@ func (m MachineLine) markdown(b *strings.Builder) {
 // decimal formats a number without an exponent.
 func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
 
-// summary lists all targets.
-func (d *Data) summary(b *strings.Builder) {
+// targets lists all targets.
+func (d *Data) targets(b *strings.Builder) {
 	b.WriteString("| Scenario | Target | Wanted | Measured | |\n| --- | --- | --- | --- | --- |\n")
 	for _, row := range d.Rows {
 		for _, c := range row.worstChecks() {
@@ -156,12 +155,15 @@ func (d *Data) section(b *strings.Builder, l RowLine, dir string) {
 		l.requestTable(b)
 	case l.hasCalls():
 		l.callTable(b)
-	case d.tables != nil:
-		l.table(b, mainColumns)
 	default:
-		l.table(b, columns)
+		l.table(b)
 		l.others(b)
 	}
+	d.linkPictures(b, l, dir)
+}
+
+// linkPictures shows the plots of a row, which are below dir, unless that is empty.
+func (d *Data) linkPictures(b *strings.Builder, l RowLine, dir string) {
 	if dir != "" {
 		for _, pic := range d.pictures(l) {
 			fmt.Fprintf(b, "![%s](%s)\n\n", pic.file, filepath.ToSlash(filepath.Join(dir, pic.file)))
@@ -170,7 +172,7 @@ func (d *Data) section(b *strings.Builder, l RowLine, dir string) {
 }
 
 // table writes one line per entry, with the columns for which any entry has a value.
-func (l *RowLine) table(b *strings.Builder, columns []column) {
+func (l *RowLine) table(b *strings.Builder) {
 	var shown []column
 	for _, c := range columns {
 		if slices.ContainsFunc(l.Results, func(r Result) bool { _, ok := r.Median[c.metric]; return ok }) {
@@ -227,7 +229,7 @@ var jsonOnlySuffixes = []string{"_p90_us", "_p999_us", "_max_us", "_cpu_s", "sec
 func (d *Data) promises(b *strings.Builder) {
 	said := map[string]bool{}
 	b.WriteString("### What each system acknowledges, and how it was set up\n\n")
-	for _, row := range d.detailed() {
+	for _, row := range d.Rows {
 		for _, r := range row.Results {
 			if r.Promise != "" && !said[r.System] {
 				said[r.System] = true
