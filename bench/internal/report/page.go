@@ -30,7 +30,7 @@ func Run(_ context.Context, args []string, out io.Writer) error {
 	page := flags.String("page", "", "Markdown page to write the tables into, between its marks; printed if empty")
 	plots := flags.String("plots", "", "directory for the plots, below that of the page; none if empty")
 	readme := flags.String("readme", "", "Markdown page to write the table of headline figures into, between its marks")
-	tables := flags.String("tables", "", "rows, by name and separated by commas, whose figures a summary shows; the full report if empty")
+	tables := flags.String("tables", "", "write a summary with the figures of these rows, separated by commas")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return err

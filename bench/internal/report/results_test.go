@@ -78,7 +78,8 @@ func TestABriefReportHasEveryTargetAndOnlyTheChosenTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	shown := map[string]bool{
-		"| push-1 | rate against": true, "| consume | consume a backlog": true, "| push-1 | push,": false, "stolen": false,
+		"| push-1 | rate against": true, "| consume | consume a backlog": true,
+		"| push-1 | push,": false, "stolen": false,
 	}
 	for text, want := range shown {
 		if strings.Contains(page, text) != want {
