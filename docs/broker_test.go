@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -124,6 +125,30 @@ func startShell(t *testing.T, b *harness.Broker) *shell {
 		_ = cmd.Wait()
 	})
 	return &shell{b: b, in: in, out: bufio.NewReader(out), cmd: cmd, sparePort: harness.Port(t)}
+}
+
+// namedFile matches a code block whose first line is a comment with the name of a file.
+var namedFile = regexp.MustCompile("(?ms)^```\\w+\n((?://|#) ([\\w/.]+\\.(?:ts|py|yaml))\n.*?)^```$")
+
+// install writes the files that a page shows, and lets its commands find queend, the broker and the clients.
+func (s *shell) install(t *testing.T, page string) {
+	t.Helper()
+	script := "export PATH=$PWD/bin:$PATH QUEEND_URL=http://localhost:6632\n"
+	if strings.Contains(page, "\n$ node ") {
+		harness.Node(t)
+		script += `mkdir node_modules; ln -s ../clients/typescript node_modules/queend
+			echo '{"type":"module"}' > package.json` + "\n"
+	}
+	if strings.Contains(page, "\n$ python ") {
+		script += "export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/clients/python\n"
+		script += fmt.Sprintf("PATH=%q:$PATH\n", filepath.Dir(harness.Python(t)))
+	}
+	for _, m := range namedFile.FindAllStringSubmatch(page, -1) {
+		script += fmt.Sprintf("mkdir -p %s; cat > %s <<'END'\n%sEND\n", filepath.Dir(m[2]), m[2], m[1])
+	}
+	if out, err := s.run(script); err != nil || out != "" {
+		t.Fatalf("setting up the shell: %v\n%s", err, out)
+	}
 }
 
 // run runs one command and returns what it printed, without the last newline.

@@ -16,6 +16,9 @@
 //
 // sets environment variables of the broker, in which $HOME is the shell's directory. What differs from run to run is
 // masked on both sides, see masks. With -update the pages get the real output.
+//
+// The pages in start and guide read as if queend and its clients were installed, see install. The tests of the
+// TypeScript and Python clients run the code blocks of those languages that name no file.
 package docs
 
 import (
@@ -29,8 +32,6 @@ import (
 	"testing"
 
 	"gotest.tools/v3/golden"
-
-	"queend/test/harness"
 )
 
 // pages are the files with sessions, relative to this directory.
@@ -176,10 +177,10 @@ func (p *page) run(t *testing.T) {
 			t.Skip("python3 lacks boto3; make deps installs it")
 		}
 	}
-	if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), "/typescript/") }) {
-		harness.Node(t)
-	}
 	sh := startShell(t, startBroker(t, p.env))
+	if dir := filepath.Dir(p.path); dir == "start" || dir == "guide" {
+		sh.install(t, read(t, p.path))
+	}
 	changed := false
 	for i := range p.parts {
 		c := &p.parts[i]

@@ -19,19 +19,7 @@ import (
 	"queend/test/harness"
 )
 
-// requireInGuide checks that a guide shows a source file from a function to its end.
-func requireInGuide(t *testing.T, guide, path, from string) {
-	t.Helper()
-	source, err := os.ReadFile(path)
-	check(t, err)
-	page, err := os.ReadFile("../docs/guide/" + guide)
-	check(t, err)
-	_, code, _ := strings.Cut(string(source), from)
-	assert.Assert(t, strings.Contains(string(page), "```go\n"+from+code+"```\n"), "the guide differs from %s", path)
-}
-
 func TestAWebRequestStartsWatchesAndCancelsAJob(t *testing.T) {
-	requireInGuide(t, "jobs.md", "export/main.go", "func routes")
 	address := "127.0.0.1:" + harness.Port(t)
 	_, cmd := prepare(t, build(t, "./export"), address)
 	check(t, cmd.Start())
@@ -76,7 +64,10 @@ func TestAWebRequestStartsWatchesAndCancelsAJob(t *testing.T) {
 }
 
 func TestABookIsBoundFromAllItsPagesDespiteCrashes(t *testing.T) {
-	requireInGuide(t, "workflows.md", "fanin/main.go", "func bindBook")
+	source, err := os.ReadFile("fanin/main.go")
+	check(t, err)
+	requireInManual(t, string(source[strings.Index(string(source), "func bindBook"):]))
+
 	c, worker := prepare(t, build(t, "./fanin"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -84,7 +75,7 @@ func TestABookIsBoundFromAllItsPagesDespiteCrashes(t *testing.T) {
 	bind := client.Task[map[string]any]{Queue: "books", Name: "bind"}
 	item := bind.Item(map[string]any{"Title": "novel", "Pages": pages})
 	item.TransactionID = "novel"
-	_, err := c.Enqueue(ctx, item)
+	_, err = c.Enqueue(ctx, item)
 	check(t, err)
 
 	for lines := range 3 { // each of these is killed with its acks in flight

@@ -1,6 +1,7 @@
-"""Runs the examples of the client's page. A comment after print is the output that is expected."""
+"""Runs the examples of the client's page and of the guides. A comment after print is the output that is expected."""
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -8,12 +9,26 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from conftest import run, until
+from conftest import until
 
 import queend
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/start/python-client.md"
+GUIDES = ROOT / "docs/guide"
+
+
+def blocks_of(page, language="python"):
+    return re.findall(f"```{language}\n(.*?)```", page.read_text(), re.DOTALL)
+
+
+def program_of(page):
+    """Joins the blocks that do not begin with the name of a file. The package docs runs those that do."""
+    return "".join(block for block in blocks_of(page) if not re.match(r"# \S+\.py\n", block))
+
+
+def promised(program):
+    return re.findall(r"print\(.*\)  # (.*)", program)
 
 
 @pytest.fixture(params=["wheel", "git"])
@@ -31,7 +46,8 @@ def installed(request, tmp_path_factory, monkeypatch):
 
 
 def test_the_examples_run(installed, queend_broker, tmp_path):
-    app, *programs, test = re.findall(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL)
+    app, *programs = blocks_of(PAGE)
+    (test,) = blocks_of(GUIDES / "testing.md")
     (tmp_path / "app.py").write_text(app)
     (tmp_path / "test_app.py").write_text(test)
 
@@ -44,8 +60,8 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
     with subprocess.Popen(command, cwd=tmp_path) as worker:
         try:
             for program in programs:
-                assert python("-c", program) == re.findall(r"print\(.*\)  # (.*)", program)
-            (item,) = re.findall(r"```json\n(.*?)```", PAGE.read_text(), re.DOTALL)
+                assert python("-c", program) == promised(program)
+            (item,) = blocks_of(PAGE, "json")
             with urllib.request.urlopen(f"{queend_broker.url}/api/v1/push", f'{{"items":[{item}]}}'.encode()) as pushed:
                 id = json.load(pushed)[0]["transaction_id"]
             emails = queend.Client().jobs("emails")
@@ -58,6 +74,15 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
     python("-m", "pytest")
 
 
-def test_the_example_of_the_guide_to_workflows_runs():
-    (program,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guide/workflows.md").read_text(), re.DOTALL)
-    assert run(program) == " ".join(re.findall(r"print\(.*\)  # (.*)", program)).split()
+@pytest.mark.parametrize("name", sorted(page.name for page in GUIDES.iterdir() if program_of(page)))
+def test_the_example_of_a_guide_runs(name, queend_broker):
+    for block in blocks_of(GUIDES / name, "yaml"):
+        if block.startswith("# queues.yaml\n"):
+            apply = [os.environ.get("QUEEND_BINARY", "queend"), "apply", "-"]
+            subprocess.run(apply, input=block, text=True, check=True)
+    program = program_of(GUIDES / name)
+    if name == "retries.md":  # its jobs fail on purpose, which the worker would report
+        program = f"import logging; logging.getLogger('queend').addHandler(logging.NullHandler())\n{program}"
+    done = subprocess.run([sys.executable, "-c", program], text=True, capture_output=True, timeout=60)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.splitlines() == promised(program) != []

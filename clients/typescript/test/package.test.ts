@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync, cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
@@ -17,7 +19,7 @@ function run(program: string, args: string[], env = {}) {
 
 function checkTypes(...files: string[]) {
   run(tool('tsc'), ['--strict', '--module', 'nodenext', '--skipLibCheck', '--types', 'node',
-    '--typeRoots', resolve('node_modules/@types'), '--outDir', 'out', ...files]);
+    '--typeRoots', resolve('node_modules/@types'), '--rewriteRelativeImportExtensions', '--outDir', 'out', ...files]);
 }
 
 async function withBroker(t: TestContext, program: string, ...args: string[]) {
@@ -26,10 +28,15 @@ async function withBroker(t: TestContext, program: string, ...args: string[]) {
   return run(program, args, { QUEEND_URL: url, QUEEND_TOKEN: '' });
 }
 
-/** Writes the TypeScript blocks of a page as one program, and returns the output that its comments promise. */
+/** Returns the code blocks of a page in one language, each with the file that its first line names, if any. */
+function blocksOf(page: string, language: string) {
+  const pattern = new RegExp(`^\`{3}${language}\n((?:(?://|#) (\\S+\\.\\w+)\n)?.*?)^\`{3}$`, 'gms');
+  return [...readFileSync(`../../${page}`, 'utf8').matchAll(pattern)].map(([, code, file]) => ({ code: code!, file }));
+}
+
+/** Writes the blocks of a page that name no file as one program, and returns the output that its comments promise. */
 function extract(page: string, name: string) {
-  const blocks = [...readFileSync(`../../${page}`, 'utf8').matchAll(/^```ts\n(.*?)^```$/gms)];
-  const code = blocks.map(([, block]) => block).join('');
+  const code = blocksOf(page, 'ts').filter(({ file }) => !file).map((block) => block.code).join('');
   writeFileSync(join(project, name), code);
   const output = [...code.matchAll(/\/\/ prints (.*)/g)].map(([, line]) => `${line}\n`).join('');
   assert.notEqual(output, '');
@@ -63,10 +70,28 @@ test("the examples of the client's page run, and have the right types for ESM an
   assert.equal(await withBroker(t, 'node', 'out/old.cjs'), 'a\n');
 });
 
-test('the examples of the guide to workflows run, and have the right types', async (t) => {
-  const output = extract('docs/guide/workflows.md', 'workflows.ts');
-  checkTypes('workflows.ts');
-  assert.equal(await withBroker(t, 'node', 'out/workflows.js'), output);
+// The package docs runs the files that a guide starts in a shell.
+test('the examples of the guides run, and have the right types', async (t) => {
+  const sources: string[] = [];
+  for (const name of ['start/first-job.md', ...readdirSync('../../docs/guide').map((file) => `guide/${file}`)]) {
+    const page = `docs/${name}`;
+    const blocks = blocksOf(page, 'ts');
+    mkdirSync(join(project, name), { recursive: true });
+    sources.push(...blocks.map(({ file = 'main.ts' }) => join(name, file)));
+    for (const { file, code } of [...blocks, ...blocksOf(page, 'yaml')]) {
+      if (file) writeFileSync(join(project, name, file), code);
+    }
+    for (const { file } of blocks) {
+      if (file?.endsWith('.test.ts')) await t.test(name, () => void run('node', [join(name, file)]));
+    }
+    if (blocks.every(({ file }) => file)) continue;
+    await t.test(name, async (t) => {
+      const output = extract(page, join(name, 'main.ts'));
+      const apply = `test ! -f queues.yaml || "\${QUEEND_BINARY:-queend}" apply queues.yaml > /dev/null`;
+      assert.equal(await withBroker(t, 'sh', '-ec', `cd ${name}; ${apply}; node main.ts`), output);
+    });
+  }
+  checkTypes(...new Set(sources));
 });
 
 test('npm pack builds the code in a checkout that has none', () => {
