@@ -630,7 +630,7 @@ tests:
             exp_annotations:
               summary: "The state of a takes about half of its memory budget, or more."
               action: Set retention and partitionIdleSeconds, delete what is not needed, or add memory.
-  # The query for autoscaling in guide/jobs.md, on a cluster and on a single node.
+  # The query for autoscaling in guide/deploying-workers.md, on a cluster and on a single node.
   - interval: 1m
     input_series:
       - {series: 'queen_group_workable_partitions{instance="a", queue="emails", group="mailer"}', values: "7 7"}
