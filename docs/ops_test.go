@@ -114,7 +114,7 @@ func TestAlertsAndDashboardNameMetricsThereAre(t *testing.T) {
 func TestEveryAlertIsExplained(t *testing.T) {
 	text := read(t, "reference/metrics.md")
 	page, rules := map[string]bool{}, map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(Queend\\w+)` \\|").FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile("(?m)^- `(Queend\\w+)`: ").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
 	}
 	tested, runbooks := read(t, "ops/alerts.test.yml"), read(t, "cluster/runbooks.md")

@@ -16,7 +16,7 @@ var codeInHelp = regexp.MustCompile(`\b[a-z]+[A-Z]\w*|QUEEN_[\w=]+|"\w+"`)
 
 func TestOptionsListsEveryOption(t *testing.T) {
 	for _, section := range append(slices.Clone(state.Sections), state.WithoutEffect) {
-		table := "| Option | Type | Default | Effect |\n| --- | --- | --- | --- |\n"
+		table := "| Option | Type | Default | Effect |\n|---|---|---|---|\n"
 		for _, o := range state.OptionsIn(section) {
 			kind, standard := typeAndDefault(o)
 			table += fmt.Sprintf("| `%s` | %s | %v | %s |\n", o.Name, kind, standard, codeInHelp.ReplaceAllString(o.Help, "`$0`"))

@@ -44,7 +44,7 @@ func TestConfigurationListsEverySetting(t *testing.T) {
 
 // settingsTable returns the Markdown table of all environment variables.
 func settingsTable() string {
-	table := "| Variable | Default | Effect |\n| --- | --- | --- |\n"
+	table := "| Variable | Default | Effect |\n|---|---|---|\n"
 	escaper := strings.NewReplacer("|", `\|`, "<", `\<`)
 	for _, s := range config.Settings() {
 		if s.Default != "" {
@@ -111,11 +111,12 @@ func hasImportRule(linter, dir string) bool {
 	return false
 }
 
-// What rules.md has: a heading per rule, addition and section, a row per fault.
+// What rules.md has: a heading or a paragraph that begins with the bold number for each rule, addition
+// and section, and a list item for each fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+) `)
-	foldedRules    = regexp.MustCompile(`(?m)^#+ SQ(\d+) to SQ(\d+) `)
-	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
+	ruleHeading    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+)[ .]`)
+	foldedRules    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)SQ(\d+) to SQ(\d+)[ .]`)
+	faultRow       = regexp.MustCompile(`(?m)^- \*\*(F\d+)\.\*\* [^[\n]+(.*)$`)
 	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[BRASFKTXL]|[WGE]|ST|FL|SQ)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
@@ -187,7 +188,7 @@ func TestEveryRuleHasAConformanceTest(t *testing.T) {
 	compare(t, "rules.md", page, "conformance", guarded)
 }
 
-// TestFaultsNameTheirTests: the tests that the table of faults names are in
+// TestFaultsNameTheirTests: the tests that the list of faults names are in
 // the package it says.
 func TestFaultsNameTheirTests(t *testing.T) {
 	there := map[string]bool{}
