@@ -39,20 +39,18 @@ func generated(t *testing.T, path, name, want string) {
 }
 
 func TestConfigurationListsEverySetting(t *testing.T) {
-	generated(t, "reference/configuration.md", "settings", settingsTable())
+	generated(t, "reference/configuration.md", "settings", settingsList())
 }
 
-// settingsTable returns the Markdown table of all environment variables.
-func settingsTable() string {
-	table := "| Variable | Default | Effect |\n|---|---|---|\n"
-	escaper := strings.NewReplacer("|", `\|`, "<", `\<`)
+// settingsList returns the Markdown list of all environment variables.
+func settingsList() (list string) {
 	for _, s := range config.Settings() {
 		if s.Default != "" {
-			s.Default = "`" + s.Default + "`"
+			s.Default = " (`" + s.Default + "`)"
 		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", s.Name, s.Default, escaper.Replace(s.Effect))
+		list += fmt.Sprintf("- `%s`%s: %s\n", s.Name, s.Default, strings.ReplaceAll(s.Effect, "<", `\<`))
 	}
-	return table
+	return list
 }
 
 func TestTheSettingsThatPagesNameExist(t *testing.T) {
