@@ -56,6 +56,7 @@ func settingsList() (list string) {
 func TestTheSettingsThatPagesNameExist(t *testing.T) {
 	// These belong to the commands, or to Queen and its clients.
 	code := setOf(strings.Fields("QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN QUEEN_RAFT_PEERS"))
+	maps.Copy(code, setOf(strings.Fields("QUEEN_CACHE_REFRESH_INTERVAL_MS QUEEN_POP_AUTOPILOT_BATCH RETENTION_BATCH_SIZE")))
 	code["QUEEND_BINARY"] = true // of the clients' helpers for tests
 	for _, s := range config.Settings() {
 		code[s.Name] = true
@@ -109,12 +110,12 @@ func hasImportRule(linter, dir string) bool {
 	return false
 }
 
-// What rules.md has: a heading or a paragraph that begins with the bold number for each rule, addition
-// and section, and a list item for each fault.
+// What rules.md has: a heading or a paragraph that begins with the bold number for each rule, addition,
+// section and fault.
 var (
 	ruleHeading    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+)[ .]`)
 	foldedRules    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)SQ(\d+) to SQ(\d+)[ .]`)
-	faultRow       = regexp.MustCompile(`(?m)^- \*\*(F\d+)\.\*\* [^[\n]+(.*)$`)
+	faultRow       = regexp.MustCompile(`(?m)^\*\*(F\d+)\.\*\* [^[\n]+(.*)$`)
 	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[BRASFKTXL]|[WGE]|ST|FL|SQ)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
