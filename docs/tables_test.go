@@ -56,7 +56,8 @@ func settingsList() (list string) {
 func TestTheSettingsThatPagesNameExist(t *testing.T) {
 	// These belong to the commands, or to Queen and its clients.
 	code := setOf(strings.Fields("QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN QUEEN_RAFT_PEERS"))
-	maps.Copy(code, setOf(strings.Fields("QUEEN_CACHE_REFRESH_INTERVAL_MS QUEEN_POP_AUTOPILOT_BATCH RETENTION_BATCH_SIZE")))
+	ignored := strings.Fields("QUEEN_CACHE_REFRESH_INTERVAL_MS QUEEN_POP_AUTOPILOT_BATCH RETENTION_BATCH_SIZE")
+	maps.Copy(code, setOf(ignored))
 	code["QUEEND_BINARY"] = true // of the clients' helpers for tests
 	for _, s := range config.Settings() {
 		code[s.Name] = true
