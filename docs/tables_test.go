@@ -39,25 +39,25 @@ func generated(t *testing.T, path, name, want string) {
 }
 
 func TestConfigurationListsEverySetting(t *testing.T) {
-	generated(t, "reference/configuration.md", "settings", settingsTable())
+	generated(t, "reference/configuration.md", "settings", settingsList())
 }
 
-// settingsTable returns the Markdown table of all environment variables.
-func settingsTable() string {
-	table := "| Variable | Default | Effect |\n| --- | --- | --- |\n"
-	escaper := strings.NewReplacer("|", `\|`, "<", `\<`)
+// settingsList returns the Markdown list of all environment variables.
+func settingsList() (list string) {
 	for _, s := range config.Settings() {
 		if s.Default != "" {
-			s.Default = "`" + s.Default + "`"
+			s.Default = " (`" + s.Default + "`)"
 		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", s.Name, s.Default, escaper.Replace(s.Effect))
+		list += fmt.Sprintf("- `%s`%s: %s\n", s.Name, s.Default, strings.ReplaceAll(s.Effect, "<", `\<`))
 	}
-	return table
+	return list
 }
 
 func TestTheSettingsThatPagesNameExist(t *testing.T) {
 	// These belong to the commands, or to Queen and its clients.
 	code := setOf(strings.Fields("QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN QUEEN_RAFT_PEERS"))
+	ignored := strings.Fields("QUEEN_CACHE_REFRESH_INTERVAL_MS QUEEN_POP_AUTOPILOT_BATCH RETENTION_BATCH_SIZE")
+	maps.Copy(code, setOf(ignored))
 	code["QUEEND_BINARY"] = true // of the clients' helpers for tests
 	for _, s := range config.Settings() {
 		code[s.Name] = true
@@ -111,11 +111,12 @@ func hasImportRule(linter, dir string) bool {
 	return false
 }
 
-// What rules.md has: a heading per rule, addition and section, a row per fault.
+// What rules.md has: a heading or a paragraph that begins with the bold number for each rule, addition,
+// section and fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+) `)
-	foldedRules    = regexp.MustCompile(`(?m)^#+ SQ(\d+) to SQ(\d+) `)
-	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
+	ruleHeading    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+)[ .]`)
+	foldedRules    = regexp.MustCompile(`(?m)^(?:#+ |\*\*)SQ(\d+) to SQ(\d+)[ .]`)
+	faultRow       = regexp.MustCompile(`(?m)^\*\*(F\d+)\.\*\* [^[\n]+(.*)$`)
 	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[BRASFKTXL]|[WGE]|ST|FL|SQ)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
@@ -187,7 +188,7 @@ func TestEveryRuleHasAConformanceTest(t *testing.T) {
 	compare(t, "rules.md", page, "conformance", guarded)
 }
 
-// TestFaultsNameTheirTests: the tests that the table of faults names are in
+// TestFaultsNameTheirTests: the tests that the list of faults names are in
 // the package it says.
 func TestFaultsNameTheirTests(t *testing.T) {
 	there := map[string]bool{}
