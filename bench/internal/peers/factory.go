@@ -27,6 +27,7 @@ type maker func(w *Factory, dir string, s load.Shape) (load.System, error)
 // Makers maps the name of a system to its constructor.
 var Makers = map[string]maker{
 	"queend":           newQueend,
+	clientName:         newQueendClient,
 	sqsName:            newQueendSQS,
 	BeforeName:         newBefore,
 	"queend-ephemeral": ephemeralMailboxes.newSystem,
@@ -71,7 +72,7 @@ func Supports(name string, s load.Shape) error {
 	size := s.PayloadSize()
 	hashes := name == RedisName || name == "nats-always"
 	configured := s.Options != nil || s.Jobs || s.DedupOff
-	expires := hashes || name == "queend" || name == BeforeName
+	expires := hashes || name == "queend" || name == BeforeName || name == clientName
 	worksOnJobs := name == "queend" && s.Jobs && s.Result > 0
 	switch {
 	case size < load.MinPayloadBytes || size > load.MaxPayloadBytes:
@@ -116,4 +117,4 @@ func (w *Factory) Start(ctx context.Context, name, dir string, s load.Shape) (*l
 }
 
 // The load generator finds Settle by a type assertion, so check here that it would succeed.
-var _ = []load.Settler{(*queendConsumer)(nil), (*natsConsumer)(nil), (*redisConsumer)(nil)}
+var _ = []load.Settler{(*queendConsumer)(nil), (*natsConsumer)(nil), (*redisConsumer)(nil), (*clientConsumer)(nil)}

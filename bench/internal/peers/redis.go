@@ -60,6 +60,7 @@ func newRedis(_ *Factory, dir string, s load.Shape) (load.System, error) {
 			"--auto-aof-rewrite-percentage", rewriteAt}, nil
 	}
 	p := &process.Process{Dir: dir, Target: client.NewTarget(), Ready: redisReady, Args: args}
+	p.Tree = s.WindowSeconds > 0 // a child rewrites the file
 	return &redisPeer{product, s.PayloadTemplate(), p, s.Streams, time.Duration(s.WindowSeconds) * time.Second}, nil
 }
 
@@ -81,7 +82,7 @@ func (r *redisPeer) Promise() string {
 	upkeep := "no rewrite of the file"
 	if r.window > 0 {
 		upkeep = fmt.Sprintf("streams trimmed to %v every second, the file rewritten when it has doubled "+
-			"(by a child, whose CPU time and memory are not counted)", r.window)
+			"(by a child, whose CPU time and memory are counted)", r.window)
 	}
 	return "the server is " + r.product + "; an XADD is answered after the append-only file is synced " +
 		"(appendonly yes, appendfsync always), once for all commands that one turn of the event loop " +

@@ -173,7 +173,10 @@ func (l *RowLine) value(of string, t Goal) (float64, error) {
 			}
 			each = append(each, a/b)
 		}
-		ratios = append(ratios, load.Median(each))
+		if !t.EveryRound {
+			each = []float64{load.Median(each)}
+		}
+		ratios = append(ratios, each...)
 	}
 	if t.Min != nil {
 		return slices.Min(ratios), nil
@@ -201,7 +204,8 @@ type Goal struct {
 	Max     *float64 `json:"max,omitempty"`
 	Claim   string   `json:"claim"` // the target in words, for the report
 
-	Withdrawn bool `json:"withdrawn,omitempty"` // the figure is reported, but no longer judged
+	EveryRound bool `json:"every_round,omitempty"` // the worst ratio of a round counts instead of the median
+	Withdrawn  bool `json:"withdrawn,omitempty"`   // the figure is reported, but no longer judged
 
 	// In a row of calls, an entry's call has the first target that selects it for each peer.
 	Calls   []string `json:"calls,omitempty"`   // patterns; none selects all

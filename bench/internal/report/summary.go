@@ -167,12 +167,22 @@ func (d *Data) mainFigures(b *strings.Builder) {
 			case r.Void != "":
 				parts = append(parts, r.Entry+" is void")
 			case measured:
-				parts = append(parts, fmt.Sprintf("%s %.*f", r.Entry, c.digits, v/c.unit))
+				parts = append(parts, fmt.Sprintf("%s %.*f%s", r.Entry, c.digits, v/c.unit, r.rangeOfSearches()))
 			}
 		}
 		fmt.Fprintf(b, "| %s | %s | %s | %s |\n", row.Name, row.Title, c.title, strings.Join(parts, ", "))
 	}
 	b.WriteString("\n")
+}
+
+// rangeOfSearches describes the rounds of a search for the highest rate, which differ more than those of other rows.
+func (r *Result) rangeOfSearches() string {
+	least, searched := r.Median["least_msg_per_s"]
+	if !searched {
+		return ""
+	}
+	rates := span([]float64{least, r.Median["most_msg_per_s"]})
+	return fmt.Sprintf(" (%s; %.1f us of CPU time each)", rates, r.Median["server_cpu_us_per_msg"])
 }
 
 // callRatios writes the range of the ratios for each chosen row that has several calls.

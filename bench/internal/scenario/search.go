@@ -13,6 +13,7 @@ const (
 	windowTicks = 60   // how often a load is observed in one window
 	lateShare   = 0.01 // if fewer messages are late, the p99 is below load.LateAfter
 	searchStart = 1.5  // the first rate against that of a burst, which may have been unlucky
+	searchAgain = 1.2  // the same against the rate that earlier searches have found
 	searchStep  = 1.1  // between two rates that are tried
 	searchRange = 30   // the search gives up at its first rate divided by this
 
@@ -33,17 +34,21 @@ type rateSearch struct {
 	offeredLoad
 	window  time.Duration
 	say     func(format string, args ...any)
+	earlier float64       // the rate that earlier searches have found, or 0
 	history []load.Counts // at every tick of every trial
 }
 
 // run returns the metrics of the best window. It comes from above, because a rate fails much sooner than it holds.
 // After a success it climbs until the next failure, because one bad period may have made it descend too far.
 func (s *rateSearch) run(ctx context.Context) (best load.Metrics, err error) {
-	burst, err := s.burstRate(ctx)
-	if err != nil {
-		return nil, err
+	first := searchAgain * s.earlier
+	if first == 0 {
+		burst, err := s.burstRate(ctx)
+		if err != nil {
+			return nil, err
+		}
+		first = searchStart * burst
 	}
-	first := searchStart * burst
 	for rate := first; rate > first/searchRange; {
 		found, held, err := s.try(ctx, rate)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"slices"
@@ -16,26 +17,50 @@ import (
 // overloadEntry names the entry that does not search, but is overloaded with twice the rate of the first entry.
 const overloadEntry = "overload"
 
-// runSustained measures one system after the other, because the windows of a paused system would empty.
+// runSustained lets the systems take turns, each round beginning with another. A turn is a whole search on a fresh
+// server, because the windows of a paused one would empty.
 func runSustained(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
 	f.WindowSeconds = cmp.Or(f.WindowSeconds, int(math.Ceil(f.Seconds)))
-	window := seconds(f.Seconds)
 	results := make([]report.Result, len(f.Entries))
-	for n, e := range f.Entries {
-		step := *r
-		step.at += ", " + e.name()
-		var err error
-		results[n], err = r.withSteady(ctx, f, e, func(ctx context.Context, l *load.Steady) (load.Metrics, error) {
-			if e.name() == overloadEntry {
-				return step.overload(ctx, l, results[0].Median["msg_per_s"], window)
+	for round := range f.Rounds {
+		for turn := range f.Entries {
+			n := (round + turn) % len(f.Entries)
+			if e := f.Entries[n]; e.name() != overloadEntry && results[n].Missing+results[n].Void == "" {
+				step := *r
+				step.at += fmt.Sprintf(", round %d/%d, %s", round+1, f.Rounds, e.name())
+				if err := step.searchAgain(ctx, f, e, &results[n]); err != nil {
+					return nil, err
+				}
 			}
-			return (&rateSearch{offeredLoad: l, window: window, say: step.say}).run(ctx)
-		})
-		if err != nil {
-			return nil, err
 		}
 	}
-	return results, nil
+	n := slices.IndexFunc(f.Entries, func(e rowEntry) bool { return e.name() == overloadEntry })
+	if n < 0 {
+		return results, nil
+	}
+	step := *r
+	step.at += ", " + overloadEntry
+	var err error
+	results[n], err = r.withSteady(ctx, f, f.Entries[n], func(ctx context.Context, l *load.Steady) (load.Metrics, error) {
+		return step.overload(ctx, l, results[0].Median["msg_per_s"], seconds(f.Seconds))
+	})
+	return results, err
+}
+
+// searchAgain adds a round to the result of an entry.
+func (r *runner) searchAgain(ctx context.Context, f *scenarioFile, e rowEntry, result *report.Result) error {
+	search := rateSearch{window: seconds(f.Seconds), say: r.say, earlier: result.Median["msg_per_s"]}
+	found, err := r.withSteady(ctx, f, e, func(ctx context.Context, l *load.Steady) (load.Metrics, error) {
+		search.offeredLoad = l
+		return search.run(ctx)
+	})
+	found.Rounds, found.Checked = append(result.Rounds, found.Rounds...), result.Checked+found.Checked
+	if rates := valuesOf(found.Rounds, "msg_per_s"); len(rates) > 0 {
+		found.Median = load.Medians(found.Rounds)
+		found.Median["least_msg_per_s"], found.Median["most_msg_per_s"] = slices.Min(rates), slices.Max(rates)
+	}
+	*result = found
+	return err
 }
 
 // withSteady starts an entry with its load, calls measure, accounts for all messages, and removes the system.
