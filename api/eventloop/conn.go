@@ -28,9 +28,18 @@ type Conn struct {
 	closeAfter bool       // closed after this batch
 	closed     bool
 	deferrable bool
+	overlapped bool // in Loop.previous, whose goroutine may use out and sent
+	sent       sendResult
 	lastActive time.Time // last input, or end of a wait
 
 	woken bool // in Loop.woken; guarded by Loop.mu
+}
+
+// sendResult is what has become of Conn.out.
+type sendResult struct {
+	tried bool
+	n     int
+	err   error
 }
 
 const (
@@ -101,6 +110,7 @@ func (l *Loop) list(c *Conn) {
 
 // handleEvent handles the epoll events of c.
 func (l *Loop) handleEvent(c *Conn, events uint32) {
+	l.reclaim(c)
 	switch {
 	case c.closed || c.leaving || c.closeAfter:
 	case c.waiting && events&hungUp != 0:
@@ -209,6 +219,14 @@ func (l *Loop) proceed(c *Conn, next Next) {
 	l.feed(c, l.buffer[:copy(l.buffer, c.in)])
 }
 
+// write tries once to send the responses of c.
+func (c *Conn) write() {
+	if !c.sent.tried && !c.closed && !c.held && len(c.out) > 0 {
+		c.sent.tried = true
+		c.sent.n, c.sent.err = c.send(c.out)
+	}
+}
+
 // finish sends the responses of c at the end of a batch, and hands it off or closes it if due.
 func (l *Loop) finish(c *Conn) {
 	c.listed = false
@@ -220,7 +238,9 @@ func (l *Loop) finish(c *Conn) {
 		return
 	}
 	if len(c.out) > 0 {
-		n, err := c.send(c.out)
+		c.write()
+		n, err := c.sent.n, c.sent.err
+		c.sent = sendResult{}
 		if err != nil && err != syscall.EAGAIN && err != syscall.EINTR && err != ErrPending {
 			l.handler.Answered(c, false)
 			l.drop(c)

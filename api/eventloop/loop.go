@@ -10,6 +10,7 @@
 //
 // # Design
 //
+//   - A busy loop gathers the next batch while another goroutine commits and answers the last (overlap.go).
 //   - An overloaded event loop serves pushes last, and for a limited time in each batch (deferral.go). Producers then
 //     slow down in turn, instead of building a backlog that must be read from disk.
 package eventloop
@@ -27,8 +28,6 @@ import (
 // Handler implements the protocol. Its methods are called one at a time, on the goroutine that runs
 // the loop.
 type Handler interface {
-	// Begin is called at the start of each batch.
-	Begin()
 	// Serve handles the unconsumed input of c, which is valid only during the call. It returns the
 	// number of bytes consumed and the next step. It should not return Wait while c has responses:
 	// if those cannot be sent at once, c is handed off and is never resumed.
@@ -38,9 +37,14 @@ type Handler interface {
 	// CanWait reports whether the batch has responses and all of them may be delayed by a
 	// millisecond. The loop may then linger for an urgent request, so that they share one End.
 	CanWait() bool
-	// End commits the batch, before its responses are sent. If it fails, they are not sent and the
-	// loop stops.
-	End() error
+	// Commit closes a batch. It returns a call that may block for long, such as an fsync, or nil if the batch needs
+	// none, and how long the loop waits for it. The call reports whether the responses may be sent as they are. Other
+	// methods may run meanwhile, so it must share no other state with the handler.
+	Commit() (call func() (ready bool), timeout time.Duration)
+	// End follows each Commit before the next, when the call has returned or timed out. Requests of the next batch may
+	// be served in between. Unless the call has reported them ready, no response is sent before End, which may add
+	// some or call Hold.
+	End()
 	// Answered reports whether the kernel accepted c's responses. If not, the client has gone.
 	Answered(c *Conn, written bool)
 	// Gone is called if the client hangs up during a Wait. If it appends the response, the loop
@@ -81,7 +85,7 @@ const (
 
 // Loop serves connections until Close. Its methods are safe for concurrent use. The fields under mu
 // pass work to the loop; those after them belong to the one goroutine that runs it, which changes
-// when a commit is slow (see Committer).
+// when a commit is slow (see commit).
 type Loop struct {
 	handler        Handler
 	poller         *platform.Poller
@@ -100,6 +104,7 @@ type Loop struct {
 
 	conns    map[int32]*Conn // by socket
 	batch    []*Conn         // connections with output to send, or to hand off or close
+	previous *overlapped     // the batch before, or nil if it has ended
 	buffer   []byte          // for input
 	buffers  bufferPool      // for output
 	now      time.Time       // read once for each round of events
@@ -121,7 +126,7 @@ func New(h Handler, idle time.Duration) (*Loop, error) {
 	}
 	l.watchdog = time.AfterFunc(idle, l.takeOver)
 	l.swept = time.Now()
-	go l.run(nil)
+	go l.run()
 	return l, nil
 }
 
@@ -163,20 +168,25 @@ func (l *Loop) notify() {
 	}
 }
 
-// run runs the loop. err is the result of the previous batch, for takeOver.
-func (l *Loop) run(err error) {
+func (l *Loop) run() {
 	var ready [maxEvents]platform.Event
-	for err == nil && !l.drained() {
+	for !l.drained() {
 		n := l.wait(ready[:], l.untilSweep())
-		l.handler.Begin()
-		if waited := l.gather(ready[:n]); waited {
+		waited, full := l.gather(ready[:n])
+		if waited {
 			l.linger.record(!l.handler.CanWait())
 		}
-		if !l.commit() {
+		l.endPrevious()
+		l.sweep()
+		switch call, timeout := l.handler.Commit(); {
+		case call != nil && full && !waited:
+			l.overlap(call, timeout)
+		case call != nil && !l.commit(call, timeout):
 			return
+		default:
+			l.deferral.lastCommit = time.Since(l.now)
+			l.endBatch()
 		}
-		l.deferral.lastCommit = time.Since(l.now)
-		err = l.endBatch()
 		l.yield()
 	}
 	for _, c := range l.conns {
@@ -205,6 +215,7 @@ func (l *Loop) drained() bool {
 	if !l.draining {
 		return false
 	}
+	l.endPrevious()
 	for _, c := range l.conns {
 		switch {
 		case c.waiting:
@@ -233,29 +244,25 @@ func (l *Loop) wait(ready []platform.Event, timeout int) int {
 	l.mu.Lock()
 	fresh := len(l.arrived) > 0 || len(l.woken) > 0 || l.closing && !l.draining
 	l.mu.Unlock()
-	if fresh {
+	if fresh || l.previous != nil {
 		return 0
 	}
 	return l.poller.Wait(ready, timeout)
 }
 
 // endBatch ends the batch and sends all its responses.
-func (l *Loop) endBatch() error {
-	if err := l.handler.End(); err != nil {
-		return err
-	}
+func (l *Loop) endBatch() {
+	l.handler.End()
 	for _, c := range l.batch {
 		l.finish(c)
 	}
 	clear(l.batch)
 	l.batch = l.batch[:0]
-	l.sweep()
-	return nil
 }
 
 // gather serves the ready connections, and those that become ready within batchTime, as one batch.
-// It reports whether it lingered for more.
-func (l *Loop) gather(ready []platform.Event) (waited bool) {
+// It reports whether it lingered for more, and whether it has used up that time.
+func (l *Loop) gather(ready []platform.Event) (waited, full bool) {
 	l.now = time.Now()
 	for began := l.now; ; {
 		for i := range ready {
@@ -267,12 +274,17 @@ func (l *Loop) gather(ready []platform.Event) (waited bool) {
 		again := l.admit()
 		l.now = time.Now()
 		if l.now.Sub(began) >= batchTime {
-			return waited
+			return waited, true
 		}
 		n := l.poller.Wait(ready[:cap(ready)], 0)
-		if n == 0 && !again {
+		switch {
+		case n > 0 || again:
+		case l.previous != nil: // its clients will have more
+			l.endPrevious()
+			began = began.Add(l.deferral.lastCommit)
+		default:
 			if !l.handler.CanWait() || !waited && !l.linger.shouldWait() {
-				return waited
+				return waited, false
 			}
 			n, waited = l.wait(ready[:cap(ready)], int(batchTime.Milliseconds())), true
 		}
@@ -299,7 +311,7 @@ func (l *Loop) admit() bool {
 		}
 	}
 	for _, c := range woken {
-		if c.waiting && !c.closed {
+		if l.reclaim(c); c.waiting && !c.closed {
 			l.resume(c)
 		}
 	}
@@ -315,7 +327,7 @@ func (l *Loop) sweep() {
 	l.swept = now
 	for _, c := range l.conns {
 		switch quiet := now.Sub(c.lastActive); {
-		case c.waiting:
+		case c.waiting, c.listed:
 		case len(c.in) > 0 && quiet >= l.partialTimeout:
 			l.handOff(c, c.in, nil) // the new owner enforces the read timeout
 		case quiet >= l.idle:

@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -22,17 +21,18 @@ import (
 // whose last line is "later" may linger.
 type lines struct {
 	mu      sync.Mutex
-	batches int // begun and not ended
 	ends    int
-	fail    error // of End
 	waiting []*Conn
 	ready   map[*Conn]bool
 	told    []string // the calls of Answered, Gone, Leave and Closed
 	news    chan struct{}
-	last    string        // last line of this batch
-	hang    chan struct{} // blocks the commit of a batch whose last line is "hold"
-	onWait  func()        // called under mu when the loop learns that it can wait
+	last    string            // last line of this batch
+	hang    chan struct{}     // blocks the commit of a batch whose last line is "hold"
+	onWait  func()            // called under mu when the loop learns that it can wait
+	onServe func(line string) // called under mu
 }
+
+func newLines() *lines { return &lines{ready: map[*Conn]bool{}, news: make(chan struct{}, 1)} }
 
 func (h *lines) tell(format string, args ...any) {
 	h.told = append(h.told, fmt.Sprintf(format, args...))
@@ -48,8 +48,6 @@ func (h *lines) locked(f func()) {
 	f()
 }
 
-func (h *lines) Begin() { h.locked(func() { h.batches, h.last = h.batches+1, "" }) }
-
 func (h *lines) CanWait() (can bool) {
 	h.locked(func() {
 		if can = h.last == "later\n"; can && h.onWait != nil {
@@ -59,23 +57,20 @@ func (h *lines) CanWait() (can bool) {
 	return can
 }
 
-func (h *lines) Commit() (call func(), timeout time.Duration) {
+func (h *lines) Commit() (call func() bool, timeout time.Duration) {
 	h.locked(func() {
 		if hang := h.hang; h.last == "hold\n" && hang != nil {
-			call = func() { <-hang }
+			call = func() bool {
+				<-hang
+				return true
+			}
 		}
+		h.last = ""
 	})
 	return call, time.Millisecond
 }
 
-func (h *lines) End() (err error) {
-	h.locked(func() {
-		h.batches--
-		h.ends++
-		err = h.fail
-	})
-	return err
-}
+func (h *lines) End() { h.locked(func() { h.ends++ }) }
 
 const bigBytes = 16 << 20
 
@@ -85,7 +80,12 @@ func (h *lines) Serve(c *Conn, in []byte) (int, Next) {
 		return 0, More
 	}
 	line, next := string(in[:end]), More
-	h.locked(func() { h.last = line })
+	h.locked(func() {
+		h.last = line
+		if h.onServe != nil {
+			h.onServe(line)
+		}
+	})
 	switch line {
 	case "hand\n":
 		return 0, Hand
@@ -160,7 +160,13 @@ func (h *lines) heard(t *testing.T, events string) {
 // start returns a loop and a way to connect to it.
 func start(t *testing.T, idle time.Duration) (*lines, *Loop, func() net.Conn) {
 	t.Helper()
-	h := &lines{ready: map[*Conn]bool{}, news: make(chan struct{}, 1)}
+	h := newLines()
+	l, connect := startWith(t, h, idle)
+	return h, l, connect
+}
+
+func startWith(t *testing.T, h Handler, idle time.Duration) (*Loop, func() net.Conn) {
+	t.Helper()
 	l, err := New(h, idle)
 	if err != nil {
 		t.Fatal(err)
@@ -177,7 +183,7 @@ func start(t *testing.T, idle time.Duration) (*lines, *Loop, func() net.Conn) {
 			t.Error("closing:", err)
 		}
 	})
-	return h, l, func() net.Conn {
+	return l, func() net.Conn {
 		client, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -240,20 +246,6 @@ func TestAPartOfARequestWaitsForTheRest(t *testing.T) {
 		send(t, c, part)
 	}
 	expect(t, c, "abcd\nef\n")
-}
-
-func TestNothingIsSentAfterAFailedEnd(t *testing.T) {
-	h, l, connect := start(t, time.Minute)
-	c := connect()
-	send(t, c, "a\n")
-	expect(t, c, "a\n")
-	h.locked(func() { h.fail = errors.New("broken") })
-	send(t, c, "b\n")
-	if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
-		t.Errorf("got %q, %v", got, err)
-	}
-	<-l.done
-	h.heard(t, "closed")
 }
 
 func TestAParkedRequestResumesWhenItIsWoken(t *testing.T) {

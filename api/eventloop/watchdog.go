@@ -2,29 +2,10 @@ package eventloop
 
 import "time"
 
-// Committer is a Handler whose batches end with a call that may block for long, such as an fsync.
-// The loop makes that call on its own goroutine, because waking another one per batch would cost a
-// single client more than the rest of its request. If the call does not return in time, a new
-// goroutine takes over the loop.
-type Committer interface {
-	Handler
-	// Commit is called before End. It returns the call, or nil if the batch needs none, and how
-	// long the loop waits for it. End may run while the call is still blocked, so the call must
-	// share no other state with the handler.
-	Commit() (call func(), timeout time.Duration)
-}
-
-// commit makes the handler's call. It returns false if that timed out: the loop then belongs to
+// commit makes the handler's call on the loop's own goroutine, because waking another one per batch would cost a
+// single client more than the rest of its request. It returns false if that timed out: the loop then belongs to
 // another goroutine, and this one must not touch it again.
-func (l *Loop) commit() bool {
-	h, ok := l.handler.(Committer)
-	if !ok {
-		return true
-	}
-	call, timeout := h.Commit()
-	if call == nil {
-		return true
-	}
+func (l *Loop) commit(call func() bool, timeout time.Duration) bool {
 	l.commits++
 	own := l.commits
 	l.blocked.Store(own) // first, so that the watchdog cannot fire before it and miss it
@@ -37,6 +18,7 @@ func (l *Loop) commit() bool {
 // loop from there.
 func (l *Loop) takeOver() {
 	if l.blocked.Swap(0) != 0 {
-		l.run(l.endBatch())
+		l.endBatch()
+		l.run()
 	}
 }

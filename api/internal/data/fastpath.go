@@ -39,8 +39,11 @@ type FastPath struct {
 	last     lastHead      // the head that ctx and request hold
 	reader   *bufio.Reader
 	pending  []pendingResponse // responses of this batch
-	commit   *commit           // of this batch, between Commit and End
 	urgent   bool              // the batch has a response that needs no commit
+
+	// Between Commit and End, these belong to the batch before.
+	commit    *commit
+	committed []pendingResponse
 }
 
 // loopClient is the fast path's state for one connection.
@@ -82,11 +85,8 @@ func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup)
 	return e
 }
 
-// Begin does nothing. The commit batch starts on demand, because an iteration that only hands
-// connections off, as for /health, must not wait for the log.
-func (e *FastPath) Begin() {}
-
-// beginTurn starts a commit batch unless one is open. It returns false during boot, and on a member
+// beginTurn starts a commit batch unless one is open. That happens on demand, because an iteration that only hands
+// connections off, as for /health, must not wait for the log. It returns false during boot, and on a member
 // of a cluster that does not lead or has lost the lead since the batch began.
 func (e *FastPath) beginTurn() bool {
 	b := e.server.Serving()
@@ -117,7 +117,12 @@ func (e *FastPath) giveBroker(r *httpx.Request) bool {
 func (e *FastPath) CanWait() bool { return e.batch != nil && !e.urgent && e.batch.CanWait() }
 
 // Commit returns the call that makes the batch durable.
-func (e *FastPath) Commit() (call func(), patience time.Duration) {
+func (e *FastPath) Commit() (call func() bool, patience time.Duration) {
+	e.closeBatch()
+	return e.beginCommit()
+}
+
+func (e *FastPath) beginCommit() (call func() bool, patience time.Duration) {
 	if e.batch == nil {
 		return nil, 0
 	}
@@ -127,17 +132,20 @@ func (e *FastPath) Commit() (call func(), patience time.Duration) {
 	return e.commit.run, min(maxCommitWait, e.server.PushTimeout, e.server.StatementTimeout)
 }
 
+// closeBatch keeps the responses so far for End.
+func (e *FastPath) closeBatch() { e.committed, e.pending, e.urgent = e.pending, e.committed, false }
+
 // End releases the responses of the batch. If the commit is still running or has failed, their
-// connections leave the loop with them instead (see sendHeld), so End never fails.
-func (e *FastPath) End() error {
+// connections leave the loop with them instead (see sendHeld).
+func (e *FastPath) End() {
 	open := e.commit
-	e.commit, e.urgent = nil, false
+	e.commit = nil
 	if open != nil && open.result() == nil {
 		open = nil
 	}
 	now := e.server.Now()
-	for i := range e.pending {
-		a := &e.pending[i]
+	for i := range e.committed {
+		a := &e.committed[i]
 		if open == nil {
 			e.server.ObserveAt(&a.Timing, now)
 			continue
@@ -145,9 +153,8 @@ func (e *FastPath) End() error {
 		a.client.held, a.client.commit = append(a.client.held, *a), open
 		a.client.conn.Hold()
 	}
-	clear(e.pending)
-	e.pending = e.pending[:0]
-	return nil
+	clear(e.committed)
+	e.committed = e.committed[:0]
 }
 
 var headEnd = []byte("\r\n\r\n")

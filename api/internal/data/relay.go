@@ -21,6 +21,7 @@ import (
 type Relay struct {
 	*FastPath
 	bundles  []*bundle // of this batch; all but the last are on their way
+	sent     []*bundle // of the batch before, between Commit and End
 	answered fasthttp.RequestCtx
 }
 
@@ -104,26 +105,29 @@ func (e *Relay) bundleFor(pool *transport.LeaderPool, head, body int) *bundle {
 }
 
 // Commit returns the call that sends the last bundle and waits for the answers to all.
-func (e *Relay) Commit() (call func(), patience time.Duration) {
-	if len(e.bundles) == 0 {
+func (e *Relay) Commit() (call func() bool, patience time.Duration) {
+	e.sent, e.bundles = e.bundles, e.sent
+	if len(e.sent) == 0 {
 		return e.FastPath.Commit()
 	}
-	s, open := e.server, e.bundles[len(e.bundles)-1]
+	e.closeBatch()
+	s, open := e.server, e.sent[len(e.sent)-1]
 	var earlier []chan struct{} // End may reuse their bundles while the call still runs
-	for _, b := range e.bundles[:len(e.bundles)-1] {
+	for _, b := range e.sent[:len(e.sent)-1] {
 		earlier = append(earlier, b.done)
 	}
-	return func() {
+	return func() bool {
 		open.send(s)
 		for _, done := range earlier {
 			<-done
 		}
+		return false // End makes the responses
 	}, min(maxCommitWait, s.PushTimeout)
 }
 
 // End releases the responses that have arrived. The other connections leave the loop, as all do in a shutdown.
-func (e *Relay) End() error {
-	for _, b := range e.bundles {
+func (e *Relay) End() {
+	for _, b := range e.sent {
 		ready, held := b.ended() && !e.server.Closing.Load(), false
 		for i := range b.pushes {
 			client := b.pushes[i].client
@@ -141,9 +145,9 @@ func (e *Relay) End() error {
 			b.release()
 		}
 	}
-	clear(e.bundles)
-	e.bundles = e.bundles[:0]
-	return e.FastPath.End()
+	clear(e.sent)
+	e.sent = e.sent[:0]
+	e.FastPath.End()
 }
 
 // Leave hands a connection to fasthttp once the outcome of its push is known.

@@ -23,9 +23,10 @@ type commit struct {
 	err   error // set before done is closed
 }
 
-func (c *commit) run() {
+func (c *commit) run() (durable bool) {
 	c.err = c.batch.End()
 	close(c.done)
+	return c.err == nil
 }
 
 // result returns nil if the batch is durable, the log's error if it failed, or engine.ErrDeadline

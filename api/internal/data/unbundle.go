@@ -53,7 +53,7 @@ func (e *FastPath) serveBundle(dst, bundle []byte, limit time.Duration) []byte {
 		}
 		e.pending = append(e.pending, a)
 	}
-	if call, _ := e.Commit(); call != nil {
+	if call, _ := e.beginCommit(); call != nil {
 		go call() // it cannot be interrupted
 	}
 	open := e.commit
