@@ -331,9 +331,11 @@ bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots 
 pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler
 	./bin/bench run -rows push-1,push-100,consume,keys-write,sqs-fifo,aged -systems queend,queend-sqs \
 	  -rounds 3 -profile cpu -out bench-report/pgo
+	./bin/bench run -rows sustained -systems queend -rounds 1 -seconds 5 -profile cpu -out bench-report/pgo
 	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
 	  $(patsubst %,bench-report/pgo/%-cpu.pprof,\
-	    push-1-queend push-100-queend consume-queend keys-write-queend-keys sqs-fifo-queend-sqs aged-queend)
+	    push-1-queend push-100-queend consume-queend keys-write-queend-keys sqs-fifo-queend-sqs aged-queend \
+	    sustained-overload)
 
 ##@ Suites, for make test or, at full size, make test-full
 
