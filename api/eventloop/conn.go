@@ -20,7 +20,7 @@ type Conn struct {
 	peer       netip.Addr // zero until PeerAddress has asked for it
 	in         []byte     // input not yet consumed
 	out        []byte     // responses of this batch
-	listed     bool       // in Loop.batch
+	listed     bool       // in Loop.batch or Loop.previous
 	waiting    bool       // a request is parked until Resume
 	muted      bool       // input arrived while waiting, so read events are disabled
 	leaving    bool       // handed off after this batch
@@ -28,7 +28,7 @@ type Conn struct {
 	closeAfter bool       // closed after this batch
 	closed     bool
 	deferrable bool
-	overlapped bool // in Loop.previous, whose goroutine may use out and sent
+	overlapped bool // in Loop.previous, whose goroutine reads it and sets sent
 	sent       sendResult
 	lastActive time.Time // last input, or end of a wait
 

@@ -123,6 +123,7 @@ func (e *Engine) Lead() {
 // StepClock moves the steady clock forward, by time that has passed since the last leader ran.
 // The caller holds the lock.
 func (e *Engine) StepClock(microseconds int64) {
+	e.Clock.isRead = false
 	e.Clock.lead.Add(microseconds)
 	e.Wheel.wake()
 }

@@ -15,12 +15,19 @@ const (
 // TailLimit returns the usual bound of all tails in bytes. A flush begins at half of it, and pushes wait at twice as
 // much. It needs no lock.
 func (e *Engine) TailLimit() int64 {
-	c := &e.Config
+	return min(max(e.revisited.Load()*revisitedBytes, e.Config.TailBytes), e.Config.MostTailBytes())
+}
+
+// MostTailBytes returns the highest value of Engine.TailLimit.
+func (c *Config) MostTailBytes() int64 {
 	if c.MemoryBytes > 0 && c.MemoryBytes < ampleTailFactor*c.TailBytes {
 		return c.TailBytes
 	}
-	return min(max(e.revisited.Load()*revisitedBytes, c.TailBytes), mostTailFactor*c.TailBytes)
+	return mostTailFactor * c.TailBytes
 }
 
-// SetRevisited notes how many partitions that have been flushed before have had several pushes since.
-func (e *Engine) SetRevisited(partitions int) { e.revisited.Store(int64(partitions)) }
+// NoteRevisited notes how many partitions of a flush had been flushed before, and have had several pushes since. The
+// limit falls only slowly, because a checkpoint may cause a small flush at any time.
+func (e *Engine) NoteRevisited(partitions int) {
+	e.revisited.Store(max(int64(partitions), e.revisited.Load()*3/4))
+}

@@ -67,8 +67,11 @@ func (p *Partition) TailFrom() queend.Offset {
 	return p.Tail.From
 }
 
-// HasTwoPushes reports whether the tail has the messages of exactly two small pushes.
-func (t *Tail) HasTwoPushes() bool { return len(t.pieces) == 2 && t.pieces[0].time != t.pieces[1].time }
+// HasSeveralPushes reports whether the messages of the tail come from more than one record.
+func (t *Tail) HasSeveralPushes() bool {
+	n := len(t.pieces)
+	return n > 1 && t.pieces[0].time != t.pieces[n-1].time
+}
 
 // holds reports whether the message at off is in the tail.
 func (t Tail) holds(off queend.Offset) bool { return off >= t.From && off < t.End }

@@ -62,9 +62,6 @@ type Flusher struct {
 	newTails    int                  // how many of them have never been flushed
 	sealedIDs   []uint64             // generations of State.TailIDs left by a failed flush
 	flushedRuns int                  // since the start
-
-	// These count the tails for Engine.SetRevisited: the listed ones, and those that the last flush has taken.
-	revisited, revisitedBefore int
 }
 
 func (t tailSpan) needsOwnFile() bool { return t.tail.Bytes >= ownFileBytes }
@@ -81,9 +78,6 @@ func (fl *Flusher) TailGrew(p *state.Partition) {
 		if p.Flushed == p.First {
 			fl.newTails++
 		}
-	} else if p.Flushed > p.First && p.Tail.HasTwoPushes() {
-		fl.revisited++
-		fl.engine.SetRevisited(max(fl.revisited, fl.revisitedBefore))
 	}
 	if fl.areTailsLarge() {
 		engine.Notify(fl.Signal)
@@ -172,17 +166,20 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
 	fl.engine.LockedFor(fl.task, func() {
 		list, fl.tails = fl.tails, nil
-		fl.newTails, fl.revisited, fl.revisitedBefore = 0, 0, fl.revisited
-		fl.engine.SetRevisited(fl.revisitedBefore)
+		fl.newTails = 0
 		drop, fl.sealedIDs = append(fl.sealedIDs, fl.state.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory
 	spans = make([]tailSpan, 0, len(list))
+	revisited := 0
 	for part := range slices.Chunk(list, snapshotStep) {
 		fl.engine.LockedFor(fl.task, func() {
 			for _, p := range fl.state.Partitions.GetAll(part) {
 				p.AwaitsFlush = false
 				if p.Tail != nil {
+					if p.Flushed > p.First && p.Tail.HasSeveralPushes() {
+						revisited++
+					}
 					spans = append(spans, tailSpan{
 						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: fl.store.IDIndex.indexed(p.Queue),
 						temporary: p.Tail.Bytes < shortTail && fl.flushedRecently(p),
@@ -194,7 +191,9 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 			pacer.Rest(0)
 		}
 	}
-	// A file that is too large to be merged must be compressed now, unless its runs are so short that a join will come.
+	fl.engine.NoteRevisited(revisited)
+	// A file that is too large to be merged must be compressed now, unless its runs are so short that little would be
+	// saved. Those are left to a join, which comes if the load goes on.
 	var total int64
 	for i := range spans {
 		total += spans[i].tail.Bytes

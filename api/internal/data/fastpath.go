@@ -126,7 +126,7 @@ func (e *FastPath) beginCommit() (call func() bool, patience time.Duration) {
 	if e.batch == nil {
 		return nil, 0
 	}
-	e.commit = &commit{batch: e.batch, done: make(chan struct{})}
+	e.commit = &commit{batch: e.batch, now: e.server.Now, done: make(chan struct{})}
 	e.batch, e.broker = nil, nil
 	e.request.Broker, e.request.Batch = nil, nil // a retired broker must not stay in memory
 	return e.commit.run, min(maxCommitWait, e.server.PushTimeout, e.server.StatementTimeout)
@@ -140,10 +140,12 @@ func (e *FastPath) closeBatch() { e.committed, e.pending, e.urgent = e.pending, 
 func (e *FastPath) End() {
 	open := e.commit
 	e.commit = nil
-	if open != nil && open.result() == nil {
-		open = nil
+	var now int64
+	if open == nil {
+		now = e.server.Now()
+	} else if open.result() == nil {
+		now, open = open.endedAt, nil
 	}
-	now := e.server.Now()
 	for i := range e.committed {
 		a := &e.committed[i]
 		if open == nil {

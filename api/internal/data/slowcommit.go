@@ -19,12 +19,17 @@ const maxCommitWait = 50 * time.Millisecond
 // commit is the commit of one batch. Several goroutines may wait for it.
 type commit struct {
 	batch *broker.CommitBatch
+	now   func() int64
 	done  chan struct{}
-	err   error // set before done is closed
+
+	// These are set before done is closed.
+	err     error
+	endedAt int64
 }
 
 func (c *commit) run() (durable bool) {
 	c.err = c.batch.End()
+	c.endedAt = c.now()
 	close(c.done)
 	return c.err == nil
 }

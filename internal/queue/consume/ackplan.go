@@ -30,8 +30,7 @@ type ackPlan struct {
 	buffers  *ackBuffers
 	counted  bool // an earlier part has added the request to the totals
 
-	lease     queend.ID // see leased
-	leaseIDs  *leaseIDs
+	leased    leaseSearch
 	leaseText string // see parseLease
 	parsed    queend.ID
 
@@ -79,7 +78,7 @@ type ackEntry struct {
 func (svc *Service) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
 	a := &ackPlan{
 		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(),
-		buffers: ackBufferPool.Get().(*ackBuffers),
+		buffers: ackBufferPool.Get().(*ackBuffers), leased: leaseSearch{cache: svc.Batches},
 	}
 	a.messages = svc.store.NewLoader(&a.patience)
 	return a
@@ -281,7 +280,7 @@ func (a *ackPlan) partition(it *AckItem) (*state.Partition, string) {
 		return nil, "malformed partitionId"
 	}
 	var p *state.Partition
-	if batch := a.leased(a.parseLease(it.Lease)).of(id); batch != nil { // it spares the cache misses of the index
+	if batch := a.leased.find(a.parseLease(it.Lease), id); batch != nil { // it spares the cache misses of the index
 		p = a.svc.state.Partitions.Get(batch.partition)
 	} else {
 		p = a.svc.state.PartitionByUUID(id)
@@ -312,7 +311,7 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	target.GroupPartition, target.cursor = ref, pos.CursorFor(g)
 	target.before = target.cursor
 	if target.cursor.Leased(a.rec.Timestamp) {
-		target.batch = a.leased(target.cursor.Inflight.Lease).of(p.UUID)
+		target.batch = a.leased.find(target.cursor.Inflight.Lease, p.UUID)
 	}
 	a.targets[ref] = target
 	a.order = append(a.order, target)

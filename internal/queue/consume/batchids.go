@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"queend"
+	"queend/dedup"
 	"queend/segment"
 )
 
@@ -12,7 +13,6 @@ import (
 type leaseIDs struct {
 	batches []batchIDs
 	bytes   int // an estimate of its memory
-	last    int // the batch that was found last; the state lock guards it
 }
 
 // batchIDs is the part of leaseIDs for one partition.
@@ -112,18 +112,29 @@ func (b *batchIDs) fill(messages []Delivered) {
 	}
 }
 
-// of returns the batch of a partition, or nil. l may be nil. The search begins where the last has ended, because most
-// acks keep the order of the pop.
-func (l *leaseIDs) of(partition queend.ID) *batchIDs {
-	if l == nil {
-		return nil
+// leaseSearch finds the batches of leases for one request. It begins where it has last ended, because most requests
+// have one lease, and keep the order of the pop.
+type leaseSearch struct {
+	cache   *dedup.Cache[queend.ID, *leaseIDs]
+	lease   queend.ID
+	batches []batchIDs
+	at      int
+}
+
+// find returns the cached batch that a lease has on a partition, or nil.
+func (s *leaseSearch) find(lease, partition queend.ID) *batchIDs {
+	if lease != s.lease {
+		s.lease, s.batches, s.at = lease, nil, 0
+		if ids, found := s.cache.Get(lease); found {
+			s.batches = ids.batches
+		}
 	}
-	for range l.batches {
-		if b := &l.batches[l.last]; b.uuid == partition {
+	for range s.batches {
+		if b := &s.batches[s.at]; b.uuid == partition {
 			return b
 		}
-		if l.last++; l.last == len(l.batches) {
-			l.last = 0
+		if s.at++; s.at == len(s.batches) {
+			s.at = 0
 		}
 	}
 	return nil
@@ -172,13 +183,4 @@ func (p *popPlan) cacheBatchIDs() {
 	if ids := leaseIDsOf(&p.result); ids != nil {
 		p.svc.Batches.Put(p.result.LeaseID, ids, ids.bytes)
 	}
-}
-
-// leased returns the cached ids of a lease, or nil. Most requests have one lease, so it remembers the last.
-func (a *ackPlan) leased(lease queend.ID) *leaseIDs {
-	if lease != a.lease {
-		a.lease = lease
-		a.leaseIDs, _ = a.svc.Batches.Get(lease)
-	}
-	return a.leaseIDs
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend"
+	"queend/dedup"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -30,9 +31,11 @@ func amongOthers(rnd *rand.Rand, batch []Delivered) *batchIDs {
 		c.messages = len(messages)
 		res.giveBack = append(res.giveBack, c)
 	}
-	all := leaseIDsOf(&res)
-	all.of(queend.ID{byte(1 + rnd.IntN(6))}) // moves the start of the search
-	return all.of(queend.ID{byte(own + 1)})
+	lease, search := queend.ID{1}, leaseSearch{cache: dedup.NewCache[queend.ID, *leaseIDs](batchIDBytes)}
+	ids := leaseIDsOf(&res)
+	search.cache.Put(lease, ids, ids.bytes)
+	search.find(lease, queend.ID{byte(1 + rnd.IntN(6))}) // moves the start of the search
+	return search.find(lease, queend.ID{byte(own + 1)})
 }
 
 func TestBatchIDsAgreeWithALookAtEveryMessage(t *testing.T) {
