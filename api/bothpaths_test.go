@@ -329,3 +329,22 @@ func fuzzBothPaths(f *testing.F, secure *tls.Config) {
 		}
 	})
 }
+
+// So many pipelined pushes use up the time of a batch, which the loop then overlaps with the next.
+func TestLongBatchesOfSeveralConnectionsAreAnsweredInOrder(t *testing.T) {
+	const rounds, pipelined = 4, 200
+	onBothPaths(t, asItIs, func(_ *testing.T, h *testServer, first *rawConn) {
+		conns := []*rawConn{first, h.connect(), h.connect()}
+		for round := range rounds {
+			for n, c := range conns {
+				body := fmt.Sprintf(`{"items":[{"queue":"q","partition":"p%d","payload":1}]}`, n)
+				c.send(strings.Repeat(request11("POST", "/api/v1/push", body), pipelined))
+			}
+			for _, c := range conns {
+				for i := range pipelined {
+					c.expect(201, fmt.Sprintf(`"offset":%d}`, round*pipelined+i))
+				}
+			}
+		}
+	})
+}

@@ -1,6 +1,6 @@
 // Package sched provides a hierarchical timing wheel for millions of timers. It has no clock or
 // goroutine; the caller passes the time in. Timers cannot be canceled, so the caller must check
-// whether one that fires is still relevant.
+// whether one that fires is still relevant. [Deadlines] holds those that must be removable.
 package sched
 
 import "math/bits"

@@ -40,8 +40,21 @@ func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
 	}
 }
 
-func TestAPartitionThatAnAckLeftIdleIsNotExaminedAgain(t *testing.T) {
+func TestAckedLeasesLeaveOneTimerBehind(t *testing.T) {
 	r := newRig(t)
+	before := r.b.Engine.Wheel.Pending.Len()
+	for i := range 100 {
+		r.pushTo("q", fmt.Sprint("p", i), "a")
+		r.said(r.pop(1).ack("a=completed"), "ok")
+	}
+	if added := r.b.Engine.Wheel.Pending.Len() - before; added != 1 {
+		t.Errorf("%d timers", added)
+	}
+}
+
+func TestAPartitionWhoseJobIsAckedIsNotExaminedAgain(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "delivery=parallel")
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")

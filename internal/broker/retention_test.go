@@ -355,3 +355,23 @@ func TestR90_OneRoundTakesAnyNumberOfPartitions(t *testing.T) {
 		assert.Assert(t, p.Empty(), p.Name)
 	}
 }
+
+func TestR90_ARoundIsExactWithinTheRunsOfManyPartitions(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "maxWaitTimeSeconds=100")
+	for second := range 10 {
+		r.pushToEach(600)
+		r.later(state.Second)
+		if second%5 == 4 {
+			r.flushed()
+		}
+	}
+	r.later(90*state.Second + state.Second/2)
+	for _, expired := range []int64{1, 4, 7, 10} {
+		r.b.retention.Run()
+		for p := range r.b.Engine.State.Partitions.All() {
+			assert.Equal(t, p.Retained(), 10-expired, p.Name)
+		}
+		r.later(3 * state.Second)
+	}
+}

@@ -65,8 +65,6 @@ type check struct {
 	Met   bool    `json:"met"`
 	Why   string  `json:"why,omitempty"` // why the target could not be evaluated
 
-	Withdrawn bool `json:"withdrawn,omitempty"`
-
 	// In a row of calls, a target has a check for each call.
 	Call    Call   `json:"call,omitzero"`
 	Of      string `json:"of,omitempty"`
@@ -86,7 +84,7 @@ func (l *RowLine) Judge(targets []Goal) {
 
 // judge compares one entry with a target.
 func (l *RowLine) judge(of string, t Goal) check {
-	c := check{Claim: t.Claim, Want: t.want(), Withdrawn: t.Withdrawn}
+	c := check{Claim: t.Claim, Want: t.want()}
 	if got, err := l.value(of, t); err != nil {
 		c.Why = err.Error()
 	} else {
@@ -102,8 +100,6 @@ func (c check) verdict() (got, mark string) {
 	switch {
 	case c.Why != "":
 		return c.Why, "not known"
-	case c.Withdrawn:
-		return decimal(c.Got), "withdrawn"
 	case c.Met:
 		return decimal(c.Got), "met"
 	}
@@ -205,7 +201,6 @@ type Goal struct {
 	Claim   string   `json:"claim"` // the target in words, for the report
 
 	EveryRound bool `json:"every_round,omitempty"` // the worst ratio of a round counts instead of the median
-	Withdrawn  bool `json:"withdrawn,omitempty"`   // the figure is reported, but no longer judged
 
 	// In a row of calls, an entry's call has the first target that selects it for each peer.
 	Calls   []string `json:"calls,omitempty"`   // patterns; none selects all

@@ -91,11 +91,13 @@ func TestABriefReportHasEveryTargetAndOnlyTheChosenTables(t *testing.T) {
 	}
 }
 
-func TestAWithdrawnTargetKeepsItsFigure(t *testing.T) {
-	limit, found := 2.0, load.Metrics{"x": 3}
-	l := RowLine{Results: []Result{{Entry: "a", Rounds: []load.Metrics{found}, Median: found}}}
-	l.Judge([]Goal{{Metric: "x", Max: &limit, Withdrawn: true}})
-	if page := (&Data{Rows: []RowLine{l}}).Markdown(""); !strings.Contains(page, "| <= 2 | 3 | withdrawn |") {
-		t.Errorf("got:\n%s", page)
+func TestATargetForEveryRoundShowsTheWorst(t *testing.T) {
+	l := RowLine{Results: []Result{
+		{Entry: "a", Rounds: []load.Metrics{{"x": 6}, {"x": 1}, {"x": 4}}},
+		{Entry: "b", Rounds: []load.Metrics{{"x": 2}, {"x": 2}, {"x": 2}}},
+	}}
+	l.Judge([]Goal{{Metric: "x", Against: []string{"b"}, Min: new(1.0), EveryRound: true}})
+	if c := l.Checks[0]; c.Got != 0.5 || c.Met {
+		t.Errorf("got %+v", c)
 	}
 }

@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+)
+
+// pushToEach pushes one message to each of the first n partitions of the queue q.
+func (r *rig) pushToEach(n int) {
+	r.Helper()
+	items := make([]produce.PushItem, n)
+	for i := range items {
+		items[i] = produce.PushItem{Queue: "q", Partition: fmt.Sprint(i), Payload: []byte("1")}
+	}
+	r.pushItems(items)
+}
+
+func TestTheTailsMayGrowOnlyWhileThatLengthensTheirRuns(t *testing.T) {
+	t.Parallel()
+	const tailBytes, partitions = 1 << 20, 1000
+	r := newRig(t, func(c *engine.Config) { c.TailBytes = tailBytes })
+	limitAfter := func(pushes int) int64 {
+		for range pushes {
+			r.pushToEach(partitions)
+		}
+		r.flushed()
+		return r.b.Engine.TailLimit()
+	}
+	assert.Equal(t, limitAfter(2), int64(tailBytes), "new partitions wait for a flush to be packed")
+	assert.Equal(t, limitAfter(1), int64(tailBytes), "no partition has had two pushes")
+	assert.Equal(t, limitAfter(3), int64(3*tailBytes))
+	assert.Equal(t, limitAfter(1), int64(3*tailBytes), "one small flush")
+	for range 5 {
+		limitAfter(1)
+	}
+	assert.Equal(t, limitAfter(1), int64(tailBytes))
+}
+
+func TestTheTailsDoNotGrowUnderASmallMemoryLimit(t *testing.T) {
+	t.Parallel()
+	const tailBytes = 64 << 20
+	for memory, want := range map[int64]int64{1 << 30: tailBytes, 4 << 30: 3 * tailBytes} {
+		r := newRig(t, func(c *engine.Config) { c.TailBytes, c.MemoryBytes = tailBytes, memory })
+		r.b.Engine.NoteRevisited(1_000_000)
+		assert.Equal(t, r.b.Engine.TailLimit(), want)
+	}
+}
