@@ -57,7 +57,8 @@ func (r *runner) searchAgain(ctx context.Context, f *scenarioFile, e rowEntry, r
 	found.Rounds, found.Checked = append(result.Rounds, found.Rounds...), result.Checked+found.Checked
 	if rates := valuesOf(found.Rounds, "msg_per_s"); len(rates) > 0 {
 		found.Median = load.Medians(found.Rounds)
-		found.Median["least_msg_per_s"], found.Median["most_msg_per_s"] = slices.Min(rates), slices.Max(rates)
+		found.Median["least_msg_per_s"] = load.Round4(slices.Min(rates))
+		found.Median["most_msg_per_s"] = load.Round4(slices.Max(rates))
 	}
 	*result = found
 	return err
