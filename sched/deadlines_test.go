@@ -28,7 +28,9 @@ func TestDeadlinesAgreeWithAMap(t *testing.T) {
 				delete(model, key)
 			}
 			next, ok := d.Next()
-			assert.Assert(t, len(taken) == most || len(taken) < most && (!ok || next > at))
+			leavesDue := ok && next <= at
+			assert.Assert(t, len(taken) <= most)
+			assert.Assert(t, len(taken) == most || !leavesDue)
 		default:
 			d.Set(key, at)
 			if due, found := model[key]; !found || at < due {

@@ -190,12 +190,12 @@ func TestAJumpOverAnEmptyCenturyTakesOneStepPerLevel(t *testing.T) {
 
 func TestAnEntryCostsAtMost26Bytes(t *testing.T) {
 	const n = 1_000_000
-	before := heap()
+	before := liveHeap()
 	w := New(0)
 	for i := range uint64(n) {
 		w.Add(int64(i)*300, Key{A: i})
 	}
-	per := float64(heap()-before) / n
+	per := float64(liveHeap()-before) / n
 	runtime.KeepAlive(w)
 	if per > 26 {
 		t.Fatalf("%.1f bytes per entry", per)
@@ -223,7 +223,7 @@ func TestBurstsShareOneHeapWhichIsFreedAfterTheLast(t *testing.T) {
 	}
 }
 
-func heap() uint64 {
+func liveHeap() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

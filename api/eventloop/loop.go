@@ -311,7 +311,8 @@ func (l *Loop) admit() bool {
 		}
 	}
 	for _, c := range woken {
-		if l.reclaim(c); c.waiting && !c.closed {
+		l.reclaim(c)
+		if c.waiting && !c.closed {
 			l.resume(c)
 		}
 	}

@@ -56,7 +56,7 @@ const burstLead = 10 * state.Millisecond
 // across a restart. If Config.Now goes back, or starts before the newest record, time continues from
 // where it was. A follower's clock stands at the last timestamp. The caller holds the lock.
 //
-// It reads the clock only once in each hold of the lock, because a request would do so several times for each partition.
+// It reads the clock only once in each hold of the lock, because a request asks several times for each partition.
 func (e *Engine) Now() int64 {
 	if e.Following() {
 		return e.State.LastTimestamp

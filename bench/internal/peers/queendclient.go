@@ -93,7 +93,8 @@ func (c *clientConsumer) Take(in *load.Intake) error {
 	if len(messages) > 0 {
 		in.Arrived(began)
 	}
-	if err = errors.Join(err, c.Settle()); err != nil || len(messages) == 0 {
+	err = errors.Join(err, c.Settle())
+	if err != nil || len(messages) == 0 {
 		return err
 	}
 	acks := make([]client.Ack, len(messages))

@@ -40,10 +40,11 @@ func runSustained(ctx context.Context, r *runner, f *scenarioFile) ([]report.Res
 	}
 	step := *r
 	step.at += ", " + overloadEntry
-	var err error
-	results[n], err = r.withSteady(ctx, f, f.Entries[n], func(ctx context.Context, l *load.Steady) (load.Metrics, error) {
+	overload := func(ctx context.Context, l *load.Steady) (load.Metrics, error) {
 		return step.overload(ctx, l, results[0].Median["msg_per_s"], seconds(f.Seconds))
-	})
+	}
+	var err error
+	results[n], err = r.withSteady(ctx, f, f.Entries[n], overload)
 	return results, err
 }
 

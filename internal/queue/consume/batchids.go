@@ -60,9 +60,9 @@ func leaseIDsOf(res *PopResult) *leaseIDs {
 	text, table := make([]byte, 0, textBytes), make([]uint32, numbers)
 	for partition, messages := range res.orderedBatches {
 		n, slots := len(messages), slotsFor(len(messages))
-		l.batches = append(l.batches, batchIDs{partition: partition, text: text, ends: table[:0], slots: table[n:][:slots]})
-		b := &l.batches[len(l.batches)-1]
+		b := batchIDs{partition: partition, text: text, ends: table[:0], slots: table[n:][:slots]}
 		b.fill(messages)
+		l.batches = append(l.batches, b)
 		text, table = b.text[len(b.text):], table[n+slots:]
 		l.bytes += 8 * cap(b.offsets)
 	}
@@ -133,7 +133,8 @@ func (s *leaseSearch) find(lease, partition queend.ID) *batchIDs {
 		if b := &s.batches[s.at]; b.uuid == partition {
 			return b
 		}
-		if s.at++; s.at == len(s.batches) {
+		s.at++
+		if s.at == len(s.batches) {
 			s.at = 0
 		}
 	}
