@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -330,21 +331,27 @@ func fuzzBothPaths(f *testing.F, secure *tls.Config) {
 	})
 }
 
-// So many pipelined pushes use up the time of a batch, which the loop then overlaps with the next.
+// So many pipelined pushes use up the time of a batch, which the loop then overlaps with the next. They are more than
+// one read takes, so a connection has new input while its responses are on their way.
 func TestLongBatchesOfSeveralConnectionsAreAnsweredInOrder(t *testing.T) {
-	const rounds, pipelined = 4, 200
-	onBothPaths(t, asItIs, func(_ *testing.T, h *testServer, first *rawConn) {
-		conns := []*rawConn{first, h.connect(), h.connect()}
-		for round := range rounds {
-			for n, c := range conns {
-				body := fmt.Sprintf(`{"items":[{"queue":"q","partition":"p%d","payload":1}]}`, n)
-				c.send(strings.Repeat(request11("POST", "/api/v1/push", body), pipelined))
-			}
+	const pipelined = 1500
+	for _, secure := range []*tls.Config{nil, mutualTLS()} {
+		h := servedOver(t, secure, asItIs)
+		var conns []*rawConn
+		for range 3 {
+			conns = append(conns, h.connect())
+			conns[len(conns)-1].moveToLoop()
+		}
+		var senders sync.WaitGroup
+		for n, c := range conns {
+			body := fmt.Sprintf(`{"items":[{"queue":"q","partition":"p%d","payload":1}]}`, n)
+			senders.Go(func() { c.send(strings.Repeat(request11("POST", "/api/v1/push", body), pipelined)) })
+		}
+		for i := range pipelined {
 			for _, c := range conns {
-				for i := range pipelined {
-					c.expect(201, fmt.Sprintf(`"offset":%d}`, round*pipelined+i))
-				}
+				c.expect(201, fmt.Sprintf(`"offset":%d}`, i))
 			}
 		}
-	})
+		senders.Wait()
+	}
 }

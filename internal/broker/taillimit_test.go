@@ -44,7 +44,7 @@ func TestTheTailsMayGrowOnlyWhileThatLengthensTheirRuns(t *testing.T) {
 func TestTheTailsDoNotGrowUnderASmallMemoryLimit(t *testing.T) {
 	t.Parallel()
 	const tailBytes = 64 << 20
-	for memory, want := range map[int64]int64{1 << 30: tailBytes, 4 << 30: 3 * tailBytes} {
+	for memory, want := range map[int64]int64{4 << 30: tailBytes, 6 << 30: 2 * tailBytes, 16 << 30: 3 * tailBytes} {
 		r := newRig(t, func(c *engine.Config) { c.TailBytes, c.MemoryBytes = tailBytes, memory })
 		r.b.Engine.NoteRevisited(1_000_000)
 		assert.Equal(t, r.b.Engine.TailLimit(), want)

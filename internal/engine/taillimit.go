@@ -10,6 +10,8 @@ const (
 	mostTailFactor = 3
 	// ampleTailFactor is the memory limit from which the tails may grow, as the same multiple.
 	ampleTailFactor = 64
+	// ampleShare divides the memory beyond that. A step would make a higher limit leave less for the state.
+	ampleShare = 32
 )
 
 // TailLimit returns the usual bound of all tails in bytes. A flush begins at half of it, and pushes wait at twice as
@@ -20,10 +22,11 @@ func (e *Engine) TailLimit() int64 {
 
 // MostTailBytes returns the highest value of Engine.TailLimit.
 func (c *Config) MostTailBytes() int64 {
-	if c.MemoryBytes > 0 && c.MemoryBytes < ampleTailFactor*c.TailBytes {
-		return c.TailBytes
+	most := mostTailFactor * c.TailBytes
+	if c.MemoryBytes <= 0 {
+		return most
 	}
-	return mostTailFactor * c.TailBytes
+	return min(c.TailBytes+max(c.MemoryBytes-ampleTailFactor*c.TailBytes, 0)/ampleShare, most)
 }
 
 // NoteRevisited notes how many partitions of a flush had been flushed before, and have had several pushes since. The

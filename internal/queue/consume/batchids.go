@@ -112,8 +112,8 @@ func (b *batchIDs) fill(messages []Delivered) {
 	}
 }
 
-// leaseSearch finds the batches of leases for one request. It begins where it has last ended, because most requests
-// have one lease, and keep the order of the pop.
+// leaseSearch finds the batches of leases for one request. Each search begins where the last ended, because most
+// requests have one lease, and keep the order of the pop.
 type leaseSearch struct {
 	cache   *dedup.Cache[queend.ID, *leaseIDs]
 	lease   queend.ID
