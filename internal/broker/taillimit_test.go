@@ -41,11 +41,18 @@ func TestTheTailsMayGrowOnlyWhileThatLengthensTheirRuns(t *testing.T) {
 	assert.Equal(t, limitAfter(1), int64(tailBytes))
 }
 
-func TestTheTailsDoNotGrowUnderASmallMemoryLimit(t *testing.T) {
+func TestTheTailsGrowOnlyIntoMemoryThatIsReservedForThem(t *testing.T) {
 	t.Parallel()
 	const tailBytes = 64 << 20
 	for memory, want := range map[int64]int64{4 << 30: tailBytes, 6 << 30: 2 * tailBytes, 16 << 30: 3 * tailBytes} {
-		r := newRig(t, func(c *engine.Config) { c.TailBytes, c.MemoryBytes = tailBytes, memory })
+		r := newRig(t, func(c *engine.Config) {
+			c.TailBytes, c.MemoryBytes = tailBytes, memory
+			c.MeasureHeap = func(bool) (int64, uint64) { return 0, 0 }
+		})
+		r.b.checkMemory()
+		_, popCaches := r.b.Consumer.CacheBytes()
+		reserved := memory - r.b.Telemetry.Health().Memory.Budget
+		assert.Equal(t, reserved-popCaches-r.b.Engine.Config.DedupCacheBytes, 2*want)
 		r.b.Engine.NoteRevisited(1_000_000)
 		assert.Equal(t, r.b.Engine.TailLimit(), want)
 	}
