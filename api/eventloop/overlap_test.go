@@ -3,6 +3,7 @@
 package eventloop
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -134,8 +135,9 @@ func TestEveryResponseIsSentOnceWhileBatchesOverlap(t *testing.T) {
 					text += "slow\n"
 				}
 				got := make([]byte, len(text))
-				_, _ = io.WriteString(c, text) // the read shows a failure
-				if _, err := io.ReadFull(c, got); err != nil || string(got) != text {
+				_, writeErr := io.WriteString(c, text)
+				_, readErr := io.ReadFull(c, got)
+				if err := errors.Join(writeErr, readErr); err != nil || string(got) != text {
 					t.Errorf("got %q, %v, want %q", got, err, text)
 					return
 				}
