@@ -426,3 +426,22 @@ func TestWF9_AJournalHasLimitsAndIsReadInPages(t *testing.T) {
 	_, err = r.b.Jobs.Journal(r.Context(), job.JournalQuery{Report: w.held, Earlier: page.Earlier})
 	r.wantCode(err, engine.CodeBadRequest) // it leads into the journal of another job
 }
+
+func TestWF5_ASleepKeepsItsLengthIfTheClockIsSetBackBeforeTheSuspension(t *testing.T) {
+	c := newClockRig(t, 0)
+	c.settings("q", "delivery=parallel")
+	c.pushTo("q", "", "a")
+	w := c.holdNext("q")
+	c.must(w.tryRecord(job.Step{Entry: journal.Entry{Kind: journal.Sleep, Name: "nap"}, DelayMS: new(int64(60_000))}))
+	until := c.entries(w.held)[0].Until
+	c.set(-state.Hour)
+	w.suspend(job.Suspension{Until: until})
+
+	c.run(state.Second)
+	w = c.holdNext("q") // its worker reads the journal again
+	w.suspend(job.Suspension{Until: c.entries(w.held)[0].Until})
+	c.run(55 * state.Second)
+	c.pop(1).want("")
+	c.run(5 * state.Second)
+	c.pop(1).want("a")
+}

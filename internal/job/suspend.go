@@ -116,11 +116,21 @@ func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload [
 	rec := e.Begin()
 	run.Scheduled, run.TxnID = true, string(body.TxnID)
 	wait := r.waitFor(run, s, rec.Timestamp)
+	if s.Until != 0 && r.hasClockSteppedDuring(held) {
+		wait = 0 // the worker may have read that time before the step, so it must read its journal again
+	}
 	rec.Add(&state.RunSet{Run: *run})
 	r.addWakeTimer(rec, run, &body, wait)
 	r.endHeld(rec, held, outcome.Suspended)
 	e.Commit(rec)
 	return Suspended, nil
+}
+
+// hasClockSteppedDuring reports whether the system clock was set after a job was claimed.
+func (r *reader) hasClockSteppedDuring(held *heldJob) bool {
+	p, steps := held.Partition, r.State.Clock.Steps()
+	job := p.Cursors.Find(held.Group.ID).Standing(held.offset, true, &p.Queue.Options)
+	return len(steps) > 0 && steps[len(steps)-1].At >= job.Claimed
 }
 
 // addWakeTimer adds the timer of a suspended job.
