@@ -7,7 +7,8 @@ import (
 )
 
 // Stream is a layer between a socket and the Handler, such as TLS. The loop calls it in place of the
-// system calls on the socket fd, and it must never block. The calls come one at a time, but not always on one goroutine.
+// system calls on the socket fd, and it must never block.
+// The calls come one at a time, but not always on one goroutine.
 type Stream interface {
 	// Receive is read(2): it returns syscall.EAGAIN if there is no input yet, and 0 at its end. It may
 	// also return ErrPending, with or without input.
