@@ -172,14 +172,14 @@ func (l *Loop) run() {
 	var ready [maxEvents]platform.Event
 	for !l.drained() {
 		n := l.wait(ready[:], l.untilSweep())
-		waited, full := l.gather(ready[:n])
+		waited, isLong := l.gather(ready[:n])
 		if waited {
 			l.linger.record(!l.handler.CanWait())
 		}
 		l.endPrevious()
 		l.sweep()
 		switch call, timeout := l.handler.Commit(); {
-		case call != nil && full && !waited:
+		case call != nil && isLong && !waited:
 			l.overlap(call, timeout)
 		case call != nil && !l.commit(call, timeout):
 			return
@@ -261,8 +261,8 @@ func (l *Loop) endBatch() {
 }
 
 // gather serves the ready connections, and those that become ready within batchTime, as one batch.
-// It reports whether it lingered for more, and whether it has used up that time.
-func (l *Loop) gather(ready []platform.Event) (waited, full bool) {
+// It reports whether it lingered for more, and whether it has taken a longBatch.
+func (l *Loop) gather(ready []platform.Event) (waited, isLong bool) {
 	l.now = time.Now()
 	for began := l.now; ; {
 		for i := range ready {
@@ -273,8 +273,8 @@ func (l *Loop) gather(ready []platform.Event) (waited, full bool) {
 		l.serveDeferred()
 		again := l.admit()
 		l.now = time.Now()
-		if l.now.Sub(began) >= batchTime {
-			return waited, true
+		if took := l.now.Sub(began); took >= batchTime {
+			return waited, took >= longBatch
 		}
 		n := l.poller.Wait(ready[:cap(ready)], 0)
 		switch {

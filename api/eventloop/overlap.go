@@ -5,9 +5,12 @@ import (
 	"time"
 )
 
-// A batch that has used up its time shows that the loop is the bottleneck. The loop then leaves its commit and the
-// writes of its responses to another goroutine, and gathers the next batch meanwhile. At most one batch is overlapped
-// in this way, and it ends before the next one commits.
+// longBatch is the time of a batch that shows the loop to be the bottleneck. Overlapping shorter ones would mostly add
+// commits.
+const longBatch = 2 * batchTime
+
+// overlapped is a long batch. The loop leaves its commit and the writes of its responses to another goroutine, and
+// gathers the next batch meanwhile. There is at most one, and it ends before the next batch commits.
 type overlapped struct {
 	conns    []*Conn
 	finished int // how many of them the loop has taken back
