@@ -39,6 +39,7 @@ export const NUMBER: Rule = ['a finite number or a bigint', (n) => Number.isFini
 export const TEXT: Rule = ['a well-formed string', isText];
 export const NAME: Rule = ['a well-formed string that is not empty', (value) => isText(value) && value !== ''];
 export const FUNCTION: Rule = ['a function', (value) => typeof value === 'function'];
+export const OBJECT: Rule = ['an object', isRecord];
 export const LIST: Rule = ['an array', Array.isArray];
 export const SIGNAL: Rule = ['an AbortSignal', (value) => (value as AbortSignal | null)?.throwIfAborted !== undefined];
 export const HEADERS: Rule = ['an object of strings', (value) => isRecord(value) && Object.values(value).every(isText)];
@@ -50,14 +51,18 @@ export function check(name: string, value: unknown, [wanted, test]: Rule): void 
   throw new TypeError(`${name} must be ${wanted}${isShown ? `, but is ${inspect(value)}` : ''}`);
 }
 
-/** Refuses the members that have no rule or break theirs. One that is undefined counts as absent. */
-export function checkOptions(options: unknown, rules: Record<string, Rule>): void {
-  check('the options', options, ['an object', isRecord]);
+/**
+ * Refuses the members that have no rule or break theirs. One that is undefined counts as absent. An error puts prefix
+ * before the name of a member.
+ */
+export function checkOptions(options: unknown, rules: Record<string, Rule>, prefix = ''): void {
+  check('the options', options, OBJECT);
   for (const [name, value] of Object.entries(options as object)) {
     if (!Object.hasOwn(rules, name)) {
-      throw new TypeError(`unknown option ${JSON.stringify(name)}; the options are ${Object.keys(rules).join(', ')}`);
+      const known = Object.keys(rules).join(', ');
+      throw new TypeError(`unknown option ${JSON.stringify(prefix + name)}; the options are ${known}`);
     }
-    if (value !== undefined) check(name, value, rules[name]!);
+    if (value !== undefined) check(prefix + name, value, rules[name]!);
   }
 }
 

@@ -6,9 +6,9 @@ import type { Signal } from './abort.js';
 export interface Exchange {
   /** The part after /api/v1. */
   path: string;
-  /** JSON text, which makes the request a POST. */
+  /** JSON text, which makes the request a POST unless it has a method. */
   body?: string;
-  method?: 'DELETE';
+  method?: 'PUT' | 'DELETE';
   signal?: Signal;
   /** Its response may bring leased jobs, so after an abort a multiplexed connection still waits a little for it. */
   claims?: boolean;

@@ -11,6 +11,7 @@ export { startBroker, type TestBroker } from './testing.js';
 export type { GroupOptions } from './client.js';
 export type { ClientOptions } from './connection.js';
 export type { ChildOutcome } from './errors.js';
+export type { FlowPolicy, KeyLimits, Limits } from './flow.js';
 export type { CallOptions, JobHandle, RetryOptions, SendOptions, StatusOptions } from './handle.js';
 export type { Job, Step } from './job.js';
 export type { Keys } from './keys.js';

@@ -1,10 +1,10 @@
 import { check, checkCount, checkOptions, NAME, oneOf } from './check.js';
 import { query } from './connection.js';
-import { Refused } from './errors.js';
+import { Flow, type FlowPolicy, type KeyLimits } from './flow.js';
 import type { Place } from './handle.js';
 import { DeadLetters, FIRST_PAGE } from './letters.js';
 import { type Handler, type NamedHandler, NamedJob, router } from './named.js';
-import { optionsOf, QUEUE_OPTIONS } from './options.js';
+import { isParallel, QUEUE_OPTIONS } from './options.js';
 import { Producer } from './producer.js';
 import { JOB_STATES, type JobState, type JobStatus, type QueueOptions } from './wire.js';
 import { Worker, type WorkerOptions } from './worker.js';
@@ -14,11 +14,13 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
   readonly deadLetters: DeadLetters<Data>;
 
   readonly #place: Place;
+  readonly #flow: Flow;
 
   /** @internal */
   constructor(place: Place) {
     super(place);
     this.#place = place;
+    this.#flow = new Flow(place);
     this.deadLetters = new DeadLetters(place);
   }
 
@@ -35,11 +37,64 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
     checkOptions(all, QUEUE_OPTIONS);
     const { connection, queue } = this.#place;
     const { jobs = this.#place.preset === 'jobs', ...options } = all;
-    const preset = jobs && !(await this.#isParallel()) ? 'jobs' : undefined;
+    const preset = jobs && !(await isParallel(this.#place)) ? 'jobs' : undefined;
     const body = JSON.stringify({ queue, mode: 'merge', preset, options, requireKey: true });
     const request = { path: '/configure', body, has: 'queue' };
     const { warnings = [] } = await connection.send<{ warnings?: string[] }>(request);
     for (const warning of warnings) connection.warn(warning);
+  }
+
+  /**
+   * Replaces the flow policy of the group that this queue's workers join, and keeps its overrides and pauses. It
+   * creates a missing queue but no group, and repeating it changes nothing. `{}` removes all limits.
+   */
+  async setFlow(policy: FlowPolicy): Promise<void> {
+    checkCount(arguments.length, 1);
+    await this.#flow.set(policy, () => this.declare());
+  }
+
+  /** Returns the flow policy with the defaults of its rates filled in, or undefined if there is none. */
+  async flow(): Promise<FlowPolicy | undefined> {
+    checkCount(arguments.length, 0);
+    return this.#flow.get();
+  }
+
+  /**
+   * Replaces the override of a key, which needs a policy. What it leaves out comes from `perKey`, so `{}` removes it.
+   * A `rate` or `concurrency` of Infinity frees the key from that limit of `perKey`.
+   */
+  async overrideKey(key: string, limits: KeyLimits): Promise<void> {
+    checkCount(arguments.length, 2);
+    await this.#flow.overrideKey(key, limits);
+  }
+
+  /**
+   * Starts no job of a key for a time, which is rounded up to seconds, or else until `resumeKey`. It needs a policy,
+   * and never shortens an earlier pause.
+   */
+  async pauseKey(key: string, ms?: number): Promise<void> {
+    checkCount(arguments.length, 2);
+    await this.#flow.pauseKey(key, ms);
+  }
+
+  async resumeKey(key: string): Promise<void> {
+    checkCount(arguments.length, 1);
+    await this.#flow.resumeKey(key);
+  }
+
+  /**
+   * Works like `pauseKey` for all workers of the group, but needs no policy. Running jobs go on. It keeps a longer
+   * pause, unless that begins during the call. If the queue has no group yet, it registers this one as a worker would.
+   */
+  async pause(ms?: number): Promise<void> {
+    checkCount(arguments.length, 1);
+    await this.#flow.pause(ms);
+  }
+
+  /** Ends the pause of the group, but not those of its keys. */
+  async resume(): Promise<void> {
+    checkCount(arguments.length, 0);
+    await this.#flow.resume();
   }
 
   /** Returns the jobs of one name, which have their own types and their own handler. */
@@ -74,14 +129,5 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
       yield* page.jobs;
       after = page.next ?? undefined;
     } while (after !== undefined);
-  }
-
-  async #isParallel(): Promise<boolean> {
-    try {
-      return (await optionsOf(this.#place)).delivery === 'parallel';
-    } catch (error) {
-      if (error instanceof Refused && error.status === 404) return false;
-      throw error;
-    }
   }
 }

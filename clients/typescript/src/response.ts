@@ -16,12 +16,15 @@ export interface Expected extends Exchange {
   has: string | number;
   /** The broker may respond with 204 instead. */
   mayBeEmpty?: boolean;
+  /** The broker may respond with an object without members instead. */
+  mayBeBlank?: boolean;
 }
 
 /** Returns the decoded body of a success, which is undefined for 204. */
 export function read(response: Response, expected: Expected, parse: Parse): { value: unknown } | Failure {
   const { status, headers, text } = response;
   if (status === 204 && expected.mayBeEmpty) return { value: undefined };
+  if (status === 200 && expected.mayBeBlank && text.trim() === '{}') return { value: {} };
   const value = decode(text, status < 300 ? parse : JSON.parse);
   if (status < 300 && expected.has in value) return { value };
 

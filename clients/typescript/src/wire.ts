@@ -189,6 +189,32 @@ export interface DeadLetterRow<Data = unknown> {
   failedAt: string;
 }
 
+export interface FlowLimits {
+  rate?: { messages: number; perSeconds: number; burst: number };
+  concurrency?: number;
+  weight?: number;
+}
+
+/** It is empty if the group has no policy. */
+export interface FlowStatus extends Omit<FlowLimits, 'weight'> {
+  keySeparator?: string;
+  perKey?: FlowLimits;
+  leased?: number | null;
+  warnings?: string[];
+}
+
+export interface BacklogPage {
+  now: string;
+  queues: { measuredAt: string | null; groups: GroupBacklog[] }[];
+}
+
+export interface GroupBacklog {
+  consumerGroup: string;
+  paused: boolean;
+  pausedUntil: string | null;
+  where?: string;
+}
+
 /** Every write of a key says how long the key lives. */
 export type Expiry = { ttlSeconds: number } | { forever: true };
 
