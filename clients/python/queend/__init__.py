@@ -1,6 +1,7 @@
 """The client of the message broker queend. Start with Client for threads, or AsyncClient for asyncio."""
 
 from ._dead_letters import FailedJob
+from ._flow import FlowPolicy, KeyLimits
 from ._handlers import Handler
 from ._journal import Event, JournalEntry
 from ._messages import Message, PushOptions, Timer
@@ -59,6 +60,7 @@ __all__ = [
     "Event",
     "FailedJob",
     "FailureNotice",
+    "FlowPolicy",
     "FoundJobs",
     "Handler",
     "Job",
@@ -66,6 +68,7 @@ __all__ = [
     "JobHandle",
     "JobStatus",
     "JournalEntry",
+    "KeyLimits",
     "Keys",
     "KvOperation",
     "Lock",

@@ -50,6 +50,8 @@ def read(response: Response, shape: Shape, method: str, path: str, sent_bytes: i
     """Returns the JSON of a success, and raises the error of anything else."""
     if response.status == 204 and shape == "messages":
         return {"messages": []}
+    if response.status == 200 and shape == "leased" and method == "GET" and response.content.strip() == b"{}":
+        return {}  # the group has no flow policy
     try:
         body = _json.decode(response.content)
     except (ValueError, RecursionError):

@@ -246,3 +246,40 @@ class LockResult(TypedDict, total=False):
     released: bool
     token: int
     guard: KvOperation
+
+
+class RateShown(TypedDict):
+    messages: int
+    perSeconds: int
+    burst: int
+
+
+class LimitsShown(TypedDict, total=False):
+    rate: RateShown
+    concurrency: int
+    weight: int
+
+
+class FlowStatus(TypedDict, total=False):
+    rate: RateShown
+    concurrency: int
+    keySeparator: str
+    perKey: LimitsShown
+    warnings: list[str]
+
+
+class GroupBacklog(TypedDict, total=False):
+    consumerGroup: str
+    paused: bool
+    pausedUntil: str
+    where: str
+
+
+class QueueBacklog(TypedDict, total=False):
+    measuredAt: str
+    groups: list[GroupBacklog]
+
+
+class BacklogPage(TypedDict):
+    now: str
+    queues: list[QueueBacklog]

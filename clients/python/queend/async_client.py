@@ -9,6 +9,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from ._dead_letters import FailedJob, Selection
+from ._flow import Flow, FlowPolicy, KeyLimits
 from ._handlers import Handler
 from ._journal import JournalEntry
 from ._messages import Builder, Message, PushOptions, Timer
@@ -90,6 +91,48 @@ class AsyncQueue(Builder[P], Generic[P, R]):
 
     async def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
         await wait(self._queue.declare(jobs, options))
+
+    async def set_flow(
+        self,
+        *,
+        rate: int | None = None,
+        per: int | None = None,
+        burst: int | None = None,
+        concurrency: int | None = None,
+        key_separator: str | None = None,
+        per_key: KeyLimits | None = None,
+    ) -> None:
+        policy = FlowPolicy(
+            rate=rate, per=per, burst=burst, concurrency=concurrency, key_separator=key_separator, per_key=per_key
+        )
+        await wait(Flow(self._queue).set(policy))
+
+    async def flow(self) -> FlowPolicy | None:
+        return await wait(Flow(self._queue).get())
+
+    async def override_key(
+        self,
+        key: str,
+        *,
+        rate: float | None = None,
+        per: int | None = None,
+        burst: int | None = None,
+        concurrency: float | None = None,
+        weight: int | None = None,
+    ) -> None:
+        await wait(Flow(self._queue).override_key(key, rate, per, burst, concurrency, weight))
+
+    async def pause_key(self, key: str, seconds: float | None = None) -> None:
+        await wait(Flow(self._queue).pause_key(key, seconds))
+
+    async def resume_key(self, key: str) -> None:
+        await wait(Flow(self._queue).resume_key(key))
+
+    async def pause(self, seconds: float | None = None) -> None:
+        await wait(Flow(self._queue).pause(seconds))
+
+    async def resume(self) -> None:
+        await wait(Flow(self._queue).resume())
 
     async def push(self, data: P, **options: "Unpack[PushOptions]") -> "AsyncJobHandle[R]":
         return (await self._push([self.message(data, **options)], Any))[0]

@@ -8,6 +8,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from ._dead_letters import FailedJob, Selection
+from ._flow import Flow, FlowPolicy, KeyLimits
 from ._handlers import Handler
 from ._journal import JournalEntry
 from ._messages import Builder, Message, PushOptions, Timer
@@ -102,6 +103,70 @@ class Queue(Builder[P], Generic[P, R]):
     def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
         """Creates the queue or changes the options that are given. jobs adds the preset, unless it is parallel."""
         run(self._queue.declare(jobs, options))
+
+    def set_flow(
+        self,
+        *,
+        rate: int | None = None,
+        per: int | None = None,
+        burst: int | None = None,
+        concurrency: int | None = None,
+        key_separator: str | None = None,
+        per_key: KeyLimits | None = None,
+    ) -> None:
+        """Replaces the flow policy of the group that this queue's workers join, and keeps its overrides and pauses.
+
+        Of all workers together, rate jobs start in per seconds, 1 by default, and concurrency jobs run at once. After a
+        quiet time burst jobs may start at once, by default one second's worth. The key of a job is its partition up to
+        the first key_separator, and the keys take turns. It creates a missing queue but no group, and repeating it
+        changes nothing. Without arguments, it removes all limits.
+        """
+        policy = FlowPolicy(
+            rate=rate, per=per, burst=burst, concurrency=concurrency, key_separator=key_separator, per_key=per_key
+        )
+        run(Flow(self._queue).set(policy))
+
+    def flow(self) -> FlowPolicy | None:
+        """Returns the flow policy with the defaults of its rates filled in, or None if there is none."""
+        return run(Flow(self._queue).get())
+
+    def override_key(
+        self,
+        key: str,
+        *,
+        rate: float | None = None,
+        per: int | None = None,
+        burst: int | None = None,
+        concurrency: float | None = None,
+        weight: int | None = None,
+    ) -> None:
+        """Replaces the override of a key, which needs a policy. What it leaves out comes from per_key.
+
+        rate and concurrency are whole numbers, or math.inf, which frees the key from that limit of per_key.
+        """
+        run(Flow(self._queue).override_key(key, rate, per, burst, concurrency, weight))
+
+    def pause_key(self, key: str, seconds: float | None = None) -> None:
+        """Starts no job of a key for some seconds, which are rounded up, or else until resume_key.
+
+        It needs a policy, and never shortens an earlier pause.
+        """
+        run(Flow(self._queue).pause_key(key, seconds))
+
+    def resume_key(self, key: str) -> None:
+        run(Flow(self._queue).resume_key(key))
+
+    def pause(self, seconds: float | None = None) -> None:
+        """Works like pause_key for all workers of the group, but needs no policy. Running jobs go on.
+
+        It keeps a longer pause, unless that begins during the call. If the queue has no group yet, it registers this
+        one as a worker would.
+        """
+        run(Flow(self._queue).pause(seconds))
+
+    def resume(self) -> None:
+        """Ends the pause of the group, but not those of its keys."""
+        run(Flow(self._queue).resume())
 
     def push(self, data: P, **options: "Unpack[PushOptions]") -> "JobHandle[R]":
         """Stores a message durably. PushOptions describes the options."""
