@@ -1,7 +1,6 @@
 """Runs the examples of the client's page and of the guides. A comment after print is the output that is expected."""
 
 import json
-import os
 import re
 import subprocess
 import sys
@@ -76,10 +75,6 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
 
 @pytest.mark.parametrize("name", sorted(page.name for page in GUIDES.iterdir() if program_of(page)))
 def test_the_example_of_a_guide_runs(name, queend_broker):
-    for block in blocks_of(GUIDES / name, "yaml"):
-        if block.startswith("# queues.yaml\n"):
-            apply = [os.environ.get("QUEEND_BINARY", "queend"), "apply", "-"]
-            subprocess.run(apply, input=block, text=True, check=True)
     program = program_of(GUIDES / name)
     if name == "retries.md":  # its jobs fail on purpose, which the worker would report
         program = f"import logging; logging.getLogger('queend').addHandler(logging.NullHandler())\n{program}"

@@ -78,7 +78,7 @@ test('the examples of the guides run, and have the right types', async (t) => {
     const blocks = blocksOf(page, 'ts');
     mkdirSync(join(project, name), { recursive: true });
     sources.push(...blocks.map(({ file = 'main.ts' }) => join(name, file)));
-    for (const { file, code } of [...blocks, ...blocksOf(page, 'yaml')]) {
+    for (const { file, code } of blocks) {
       if (file) writeFileSync(join(project, name, file), code);
     }
     for (const { file } of blocks) {
@@ -87,8 +87,7 @@ test('the examples of the guides run, and have the right types', async (t) => {
     if (blocks.every(({ file }) => file)) continue;
     await t.test(name, async (t) => {
       const output = extract(page, join(name, 'main.ts'));
-      const apply = `test ! -f queues.yaml || "\${QUEEND_BINARY:-queend}" apply queues.yaml > /dev/null`;
-      assert.equal(await withBroker(t, 'sh', '-ec', `cd ${name}; ${apply}; node main.ts`), output);
+      assert.equal(await withBroker(t, 'sh', '-ec', `cd ${name}; node main.ts`), output);
     });
   }
   checkTypes(...new Set(sources));
