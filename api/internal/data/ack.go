@@ -3,7 +3,9 @@ package data
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strconv"
+	"sync"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
@@ -53,13 +55,22 @@ var (
 var _ = Routes.Add("POST /api/v1/ack/batch", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAckBatch),
 	httpx.FastPath|httpx.Awaits|httpx.ManyItems)
 
+// ackItems keeps the memory of small batches, which is most of what an ack allocates.
+var ackItems = sync.Pool{New: func() any { return new([]consume.AckItem) }}
+
 func serveAckBatch(r *httpx.Request) {
-	call, items, err := decodeAckBatch(r.JSONBody(), r.Top())
+	spare := ackItems.Get().(*[]consume.AckItem)
+	call, items, err := decodeAckBatch(*spare, r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadBody(err)
 		return
 	}
 	applyAcks(r, call, items)
+	if cap(items) <= StreamedItems { // a streamed response still needs its items
+		clear(items)
+		*spare = items
+		ackItems.Put(spare)
+	}
 }
 
 // typicalAckBytes is the approximate size of a batch item in the body. It is no larger than a
@@ -74,8 +85,11 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 	return httpx.CountElements(s)
 }
 
-// decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group.
-func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []consume.AckItem, err error) {
+// decodeAckBatch decodes a batch, and may use the memory of spare. The items alias body, and all belong to the batch's
+// group.
+func decodeAckBatch(
+	spare []consume.AckItem, body []byte, top httpx.Place,
+) (call ackCall, items []consume.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
 		return call, nil, err
@@ -101,7 +115,7 @@ func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []consume
 				return errAcknowledgments
 			}
 			found = true
-			items = make([]consume.AckItem, 0, ackCapacity(s, len(body)))
+			items = slices.Grow(spare[:0], ackCapacity(s, len(body)))
 			before := &consume.AckItem{}
 			return s.Array(func(i int) error {
 				if i == httpx.MaxItems {
@@ -166,6 +180,9 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *consume.AckItem,
 		_, err := s.Value()
 		return err
 	}
+	if decodeCommonAck(s, it, before) {
+		return nil
+	}
 	var hasStatus, hasError bool
 	err := s.Object(func(key []byte) error {
 		v, err := s.Value()
@@ -194,6 +211,29 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *consume.AckItem,
 		it.Refused = "partitionId is required"
 	}
 	return err
+}
+
+// commonAckKeys are the members that the SDKs send for a completed message.
+var commonAckKeys = [...]string{"transactionId", "partitionId", "leaseId", "status"}
+
+// decodeCommonAck is a faster decodeAck for a valid item that has exactly commonAckKeys, all as strings. For any other
+// item it changes nothing and returns false.
+func decodeCommonAck(s *jsonscan.Scanner, it, before *consume.AckItem) bool {
+	var v [len(commonAckKeys)]jsonscan.Value
+	ahead := *s
+	if !ahead.Members(commonAckKeys[:], v[:]) {
+		return false
+	}
+	txn, err0 := v[0].Text()
+	partition, err1 := v[1].Text()
+	lease, err2 := v[2].Text()
+	if err0 != nil || err1 != nil || err2 != nil || len(partition) == 0 || v[3].Kind != jsonscan.String {
+		return false
+	}
+	*s = ahead
+	it.TxnID, it.Signal = txn, signalOf(v[3])
+	it.Partition, it.Lease = sameText(partition, before.Partition), sameText(lease, before.Lease)
+	return true
 }
 
 // setAck stores a member other than status and error, and reports whether it knows it.

@@ -64,7 +64,7 @@ func FuzzAckBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		_, items, err := decodeAckBatch(body, httpx.Place{})
+		_, items, err := decodeAckBatch(nil, body, httpx.Place{})
 		if err != nil {
 			return
 		}
