@@ -73,6 +73,13 @@ func (r *Reader) parseTrailer(b []byte, size uint64) bool {
 		r.footer >= headerSize && r.footer <= r.end
 }
 
+// Through returns a reader that gets the same file from another source, such as a buffer.
+func (r *Reader) Through(source io.ReaderAt) *Reader {
+	other := *r
+	other.r = source
+	return &other
+}
+
 // File returns the number of the file.
 func (r *Reader) File() queend.FileID { return r.file }
 

@@ -377,9 +377,8 @@ func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
 	return namingFile(n.key.file, l.store.read(n.key.file, intent{job: l.job, patience: l.Patience}, fn))
 }
 
-// readInSequence returns a form of read for many short runs, in the order of their positions.
-func (l *IDLookup) readInSequence() func(runRead, func(*segment.Reader) error) error {
-	readers := l.store.Files.sequential()
+// readThrough returns a form of read for many short runs, in the order of their positions.
+func (l *IDLookup) readThrough(readers *SequentialReaders) func(runRead, func(*segment.Reader) error) error {
 	return func(n runRead, fn func(*segment.Reader) error) error {
 		if state.IsObject(n.key.file) {
 			return l.read(n, fn)

@@ -33,14 +33,16 @@ func firstInRun(r *segment.Reader, n *runRead, at int64) (found state.Timestamps
 	return found, err
 }
 
-// manyTimeReads is the number of reads from which those of retention use sequentialReaders.
+// manyTimeReads is the number of reads from which those of retention use SequentialReaders.
 const manyTimeReads = 32
 
 // loadTimes does the reads that the queries of this file have noted. With an error it returns the one that has failed.
 func (l *IDLookup) loadTimes() (failed *runRead, err error) {
 	read := l.read
 	if l.isForRetention() && len(l.timeReads)+len(l.timestampReads) >= manyTimeReads {
-		read = l.readInSequence() // it examines neighbouring partitions, whose runs are neighbours too
+		readers := l.store.Files.Sequential() // it examines neighbouring partitions, whose runs are neighbours too
+		defer readers.Release()
+		read = l.readThrough(readers)
 	}
 	for _, key := range inFileOrder(l.timeReads) {
 		n := l.timeReads[key]

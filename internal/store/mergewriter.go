@@ -52,7 +52,7 @@ type mergePart struct {
 // mergeWriter is the file that a merge is writing.
 type mergeWriter struct {
 	*segment.Writer
-	sources *sequentialReaders
+	sources *SequentialReaders
 	isJoin  bool
 	pace    func(int)
 }
@@ -64,7 +64,7 @@ func (mg *Merger) advance(m *merge) (done bool, err error) {
 	late := func() bool { return m.overdue || mg.engine.Disk.IsTight() || mg.engine.Admission.JoinLags() }
 	pace := mg.store.NewPacer(engine.TaskMerge, merging, late).Rest
 	f, err := mg.store.writeSegment(engine.TaskMerge, engine.TaskMerge, pace, func(file *segment.Writer) error {
-		w := mergeWriter{file, mg.store.Files.sequential(), m == mg.join.merge, pace}
+		w := mergeWriter{file, mg.store.Files.Sequential(), m == mg.join.merge, pace}
 		rest = *m // every attempt begins at the same partition
 		if err := mg.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
 			return err

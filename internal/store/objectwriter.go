@@ -23,7 +23,7 @@ type ObjectWriter struct {
 	number  queend.FileID
 	file    pacedBuffer
 	writer  *segment.Writer
-	sources *sequentialReaders
+	sources *SequentialReaders
 	runs    int
 	full    bool
 }
@@ -44,7 +44,7 @@ func (ob *Objects) MaxBytes() int64 { return min(ob.engine.Config.SegmentBytes, 
 
 // NewWriter returns the writer of an object that will have about the given size.
 func (ob *Objects) NewWriter(number queend.FileID, size int64) *ObjectWriter {
-	w := &ObjectWriter{store: ob.store, number: number, sources: ob.store.Files.sequential()}
+	w := &ObjectWriter{store: ob.store, number: number, sources: ob.store.Files.Sequential()}
 	pacer := ob.store.NewPacer(engine.TaskOffload, Share, ob.engine.Disk.IsTight)
 	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, ob.MaxBytes())), pacer.Rest}
 	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: ob.engine.Config.ZstdLevel})

@@ -1,29 +1,53 @@
 package store
 
 import (
-	"errors"
 	"io"
+	"sync"
 
 	"queend"
+	"queend/internal/state"
 	"queend/segment"
 )
 
 // readAheadBytes is the size of a window. A join has two windows for each of up to joinFiles files.
 const readAheadBytes = 16 << 10
 
-// sequentialReaders reads the runs of segment files in their order, with one system call for many
-// short runs instead of three for each. It is not safe for concurrent use.
-type sequentialReaders struct {
+var readWindows = sync.Pool{New: func() any { return new([readAheadBytes]byte) }}
+
+// SequentialReaders reads the runs of segment files in their order, with one system call for many short runs instead of
+// three for each. The runs of a file are in the order of their partitions. It is not safe for concurrent use.
+type SequentialReaders struct {
 	files   *segmentFiles
 	readers map[queend.FileID]*segment.Reader
+	buffers []*readAhead
 }
 
-func (s *segmentFiles) sequential() *sequentialReaders {
-	return &sequentialReaders{s, map[queend.FileID]*segment.Reader{}}
+// Sequential returns readers that have no file yet.
+func (s *segmentFiles) Sequential() *SequentialReaders {
+	return &SequentialReaders{files: s, readers: map[queend.FileID]*segment.Reader{}}
+}
+
+// Release leaves the windows to other readers. Calling it is optional.
+func (s *SequentialReaders) Release() {
+	for _, b := range s.buffers {
+		b.last.release()
+		b.other.release()
+	}
+}
+
+// maxViewFiles bounds the files that views read through windows, for which no request is charged.
+const maxViewFiles = 16
+
+// servesView reports whether a view should read a file through s, which may be nil.
+func (s *SequentialReaders) servesView(id queend.FileID) bool {
+	if s == nil || state.IsObject(id) {
+		return false
+	}
+	return len(s.readers) < maxViewFiles || s.readers[id] != nil
 }
 
 // use is like segmentFiles.use.
-func (s *sequentialReaders) use(id queend.FileID, fn func(*segment.Reader) error) (err error) {
+func (s *SequentialReaders) use(id queend.FileID, fn func(*segment.Reader) error) (err error) {
 	if s.readers[id] == nil {
 		s.readers[id], err = s.open(id)
 	}
@@ -33,13 +57,15 @@ func (s *sequentialReaders) use(id queend.FileID, fn func(*segment.Reader) error
 	return s.files.noted(id, err)
 }
 
-func (s *sequentialReaders) open(id queend.FileID) (*segment.Reader, error) {
+func (s *SequentialReaders) open(id queend.FileID) (*segment.Reader, error) {
 	f, err := s.files.acquire(id)
 	if err != nil {
 		return nil, err
 	}
 	defer s.files.release(f)
-	return segment.NewReader(&readAhead{file: cachedFile{s.files, id}}, f.size)
+	buffer := &readAhead{file: cachedFile{s.files, id}}
+	s.buffers = append(s.buffers, buffer)
+	return f.r.Through(buffer), nil
 }
 
 // cachedFile reads a segment file without keeping it open.
@@ -72,6 +98,13 @@ func (w *readWindow) holds(at int64, n int) bool {
 	return at >= w.at && at+int64(n) <= w.at+int64(len(w.bytes))
 }
 
+func (w *readWindow) release() {
+	if w.bytes != nil {
+		readWindows.Put((*[readAheadBytes]byte)(w.bytes[:readAheadBytes]))
+	}
+	*w = readWindow{}
+}
+
 func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 	if len(b) > readAheadBytes/4 {
 		return r.file.ReadAt(b, at)
@@ -82,12 +115,12 @@ func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 	}
 	if !w.holds(at, len(b)) {
 		if w.bytes == nil {
-			w.bytes = make([]byte, readAheadBytes)
+			w.bytes = readWindows.Get().(*[readAheadBytes]byte)[:]
 		}
-		n, err := r.file.ReadAt(w.bytes[:readAheadBytes], at)
+		n, _ := r.file.ReadAt(w.bytes[:readAheadBytes], at) //nolint:errcheck // an exact read reports it
 		w.at, w.bytes = at, w.bytes[:n]
-		if n < len(b) || err != nil && !errors.Is(err, io.EOF) {
-			return 0, err
+		if n < len(b) { // a bad sector in the window must fail only the runs that lie in it
+			return r.file.ReadAt(b, at)
 		}
 	}
 	return copy(b, w.bytes[at-w.at:]), nil

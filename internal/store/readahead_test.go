@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -48,4 +49,27 @@ func TestReadAheadReturnsTheBytesAndErrorsOfItsFileInFewReads(t *testing.T) {
 	}
 	r, file.err = &readAhead{file: file}, io.ErrClosedPipe
 	assert.ErrorIs(t, read(0, 1), file.err)
+}
+
+// badSector is a file that cannot be read from a position on.
+type badSector struct {
+	io.ReaderAt
+	from int64
+}
+
+func (f badSector) ReadAt(b []byte, at int64) (int, error) {
+	if at+int64(len(b)) > f.from {
+		return 0, syscall.EIO
+	}
+	return f.ReaderAt.ReadAt(b, at)
+}
+
+func TestReadAheadFailsOnlyTheReadsThatReachABadSector(t *testing.T) {
+	r := &readAhead{file: badSector{bytes.NewReader(bytes.Repeat([]byte("run"), readAheadBytes)), 4096}}
+	b := make([]byte, 3)
+	_, err := r.ReadAt(b, 4092)
+	assert.NilError(t, err)
+	assert.Equal(t, string(b), "run")
+	_, err = r.ReadAt(b, 4095)
+	assert.ErrorIs(t, err, syscall.EIO)
 }

@@ -39,7 +39,7 @@ func (mg *Merger) chooseSalvage(room int64) *merge {
 
 // salvage leaves the unreadable partitions out of a merge, and runs it.
 func (mg *Merger) salvage(m *merge) error {
-	trial, pacer := mergeWriter{sources: mg.store.Files.sequential()}, mg.store.NewPacer(engine.TaskMerge, leisurely,
+	trial, pacer := mergeWriter{sources: mg.store.Files.Sequential()}, mg.store.NewPacer(engine.TaskMerge, leisurely,
 		nil)
 	m.partial = true
 	m.partitions = slices.DeleteFunc(m.partitions, func(id queend.PartitionID) bool {

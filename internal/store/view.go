@@ -27,6 +27,7 @@ type View struct {
 	OtherBudget int64             // Read stops after this many bytes of ids and headers
 	Patience    *Patience         // for offloaded messages
 	Meter       Meter
+	Sequential  *SequentialReaders // shared with the views of neighbouring partitions, or nil
 }
 
 // View returns a view of at most limit messages, beginning at from or at the first retained one.

@@ -3,6 +3,7 @@ package store
 import (
 	"unsafe"
 
+	"queend"
 	"queend/index"
 	"queend/internal/membudget"
 	"queend/internal/state"
@@ -53,6 +54,13 @@ func (m Meter) takeFromTail(out []segment.Message, n int) ([]segment.Message, er
 	return out[:1], m.Share.Take(m.Cost(out[:1]))
 }
 
+func (v *View) read(id queend.FileID, in intent, fn func(*segment.Reader) error) error {
+	if v.Sequential.servesView(id) {
+		return v.Sequential.use(id, fn)
+	}
+	return v.store.read(id, in, fn)
+}
+
 // decode appends the messages of one step to out and charges for them, or returns the memory that it lacks. A step that
 // may wait for the bucket must not keep local ones waiting, so it secures the memory of its chunks instead of a turn.
 func (v *View) decode(out []segment.Message, r *index.Run, in intent, count int, maxBytes int64) (
@@ -66,7 +74,7 @@ func (v *View) decode(out []segment.Message, r *index.Run, in intent, count int,
 		return nil, 2 * chunkBytes, nil
 	}
 	in.job = v.job
-	err = v.store.read(r.File, in, func(sr *segment.Reader) error {
+	err = v.read(r.File, in, func(sr *segment.Reader) error {
 		size, err := sr.PayloadSize(v.Bookmark, entry, v.from)
 		if err != nil {
 			return err

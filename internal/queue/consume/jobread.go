@@ -277,7 +277,7 @@ func (rd *popReader) runJobRead(c *candidate, r *jobRead, maxBytes int64) error 
 	}
 	var err error
 	for i, more := 0, true; i < len(r.views) && more; i++ {
-		r.views[i].Bookmark, r.views[i].Meter = bookmark, rd.pop.memory.meter
+		r.views[i].Bookmark, r.views[i].Meter, r.views[i].Sequential = bookmark, rd.pop.memory.meter, rd.sequential
 		more, err = filler.readView(r.views[i])
 	}
 	w := r.window

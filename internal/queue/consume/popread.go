@@ -20,6 +20,8 @@ type popReader struct {
 	lookup *store.IDLookup // the offsets, times and thaws that the candidates need besides their messages
 	cold   *coldReads      // nil until the pop meets offloaded messages
 
+	sequential *store.SequentialReaders // while it reads neighbouring partitions, or else nil
+
 	otherRead <-chan struct{} // closed when another pop's read ends; see findOtherRead
 	unswept   *state.Group    // a group whose ready queue a sweep is still filling, or nil
 }
@@ -216,6 +218,13 @@ func (rd *popReader) read() error {
 func (rd *popReader) readCandidates() error {
 	bytes, other := rd.svc.engine.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	hasRead := false
+	if rd.readsNeighbours() {
+		rd.sequential = rd.svc.store.Files.Sequential()
+		defer func() {
+			rd.sequential.Release()
+			rd.sequential = nil
+		}()
+	}
 	for _, c := range rd.pop.picker.picked {
 		if !c.awaitsRead() {
 			continue
@@ -233,6 +242,7 @@ func (rd *popReader) readCandidates() error {
 			continue
 		}
 		c.read.view.OtherBudget, c.read.view.Meter = other, rd.pop.memory.meter
+		c.read.view.Sequential = rd.sequential
 		if c.cold {
 			c.read.view.Patience = rd.patienceFor(c, false)
 		}
@@ -250,6 +260,30 @@ func (rd *popReader) readCandidates() error {
 		hasRead = hasRead || len(msgs) > 0
 	}
 	return nil
+}
+
+// A pop reads ahead in the files if it reads at least fewestNeighbours partitions that follow another, at a distance of
+// at most neighbourDistance. For scattered partitions it would copy much that it does not need.
+const (
+	fewestNeighbours  = 4
+	neighbourDistance = 4
+)
+
+// readsNeighbours reports whether most reads are for partitions with adjacent numbers. That is usual in a backlog,
+// because partitions become ready in the order in which they were created.
+func (rd *popReader) readsNeighbours() bool {
+	var previous queend.PartitionID
+	reads, neighbours := 0, 0
+	for _, c := range rd.pop.picker.picked {
+		if id := c.partition.ID; c.awaitsRead() {
+			reads++
+			if previous < id && id <= previous+neighbourDistance {
+				neighbours++
+			}
+			previous = id
+		}
+	}
+	return neighbours >= max(reads/2, fewestNeighbours)
 }
 
 func isUnreadable(err error) bool { return store.IsDamage(err) || store.IsBucketFailure(err) }
