@@ -57,3 +57,15 @@ func TestTheTailsGrowOnlyIntoMemoryThatIsReservedForThem(t *testing.T) {
 		assert.Equal(t, r.b.Engine.TailLimit(), want)
 	}
 }
+
+func TestNewPartitionsCountTowardsAFlush(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *engine.Config) { c.TailBytes = 1 << 20 })
+	isFlushedAfterPush := func() bool {
+		r.pushToEach(1000)
+		r.must(r.b.Store.Flusher.RunIfDue())
+		return r.b.Engine.State.TailBytes.Load() == 0
+	}
+	assert.Assert(t, isFlushedAfterPush(), "they cannot be packed before")
+	assert.Assert(t, !isFlushedAfterPush(), "the same messages in known partitions are no reason")
+}

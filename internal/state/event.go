@@ -350,6 +350,11 @@ func AppendPushed(e *codec.Encoder, partition queend.PartitionID, first queend.O
 	e.Uint(uint64(n))
 }
 
+// PushedBytes returns what AppendPushed adds.
+func PushedBytes(partition queend.PartitionID, first queend.Offset, n int) int {
+	return 1 + codec.UintBytes(uint64(partition)) + codec.UintBytes(2*uint64(first)) + codec.UintBytes(uint64(n))
+}
+
 func (v *Pushed) encode(e *codec.Encoder) {
 	AppendPushed(e, v.Partition, v.First, v.Count)
 	e.Buf = append(e.Buf, v.Raw...)

@@ -84,7 +84,13 @@ func (fl *Flusher) TailGrew(p *state.Partition) {
 	}
 }
 
-func (fl *Flusher) areTailsLarge() bool { return fl.state.TailBytes.Load() > fl.engine.TailLimit()/2 }
+// newPartitionBytes is about what a partition takes besides its messages until its first flush lets it be packed, with
+// the collector's headroom. With a partition for each order, that is more than the messages.
+const newPartitionBytes = 1 << 10
+
+func (fl *Flusher) areTailsLarge() bool {
+	return fl.state.TailBytes.Load()+int64(fl.newTails)*newPartitionBytes > fl.engine.TailLimit()/2
+}
 
 // RunIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
 // failed.

@@ -34,8 +34,11 @@ func (e *Encoder) bytes(v []byte) {
 	e.Buf = append(e.Buf, v...)
 }
 
+// UintBytes is the encoded size of v.
+func UintBytes(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
+
 // FramedBytes is the size of v with its length prefix.
-func FramedBytes(v []byte) int { return (bits.Len(uint(len(v))|1)+6)/7 + len(v) }
+func FramedBytes(v []byte) int { return UintBytes(uint64(len(v))) + len(v) }
 
 func (e *Encoder) Text(v string) {
 	e.Uint(uint64(len(v)))

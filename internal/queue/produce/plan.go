@@ -344,7 +344,10 @@ func (p *PushPlan) Finish() {
 func (p *PushPlan) RecordSize() int {
 	size := 64
 	for _, tg := range p.targets.all {
-		size += MessageOverhead
+		size += state.PushedBytes(tg.id, tg.first, len(tg.items))
+		if tg.meetsEarlier || len(tg.delayed) > 0 {
+			size += MessageOverhead
+		}
 		if tg.live == nil {
 			size += MessageOverhead + len(tg.name)
 		}
