@@ -95,7 +95,7 @@ func (v *JobsSet) decode(d *codec.Decoder) {
 	v.Group = queend.GroupID(d.Uint())
 	v.Next = d.Offset()
 	v.LastDelivery = d.Int()
-	v.Spans = make([]JobSpan, d.Count(3))
+	v.Spans = append(v.Spans[:0], make([]JobSpan, d.Count(3))...)
 	var end queend.Offset
 	var last JobState
 	for i := range v.Spans {

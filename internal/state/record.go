@@ -123,6 +123,7 @@ type recordDecoder struct {
 	pushed    Pushed
 	counted   Counted
 	cursorSet CursorSet
+	jobsSet   JobsSet
 	logStart  LogStart
 	idsGone   IDsGone
 }
@@ -139,6 +140,8 @@ func (d *recordDecoder) event(kind byte) Event {
 	case kindCursorSet:
 		d.cursorSet = CursorSet{} // most of its fields are optional
 		return &d.cursorSet
+	case kindJobsSet:
+		return &d.jobsSet
 	case kindLogStart:
 		return &d.logStart
 	case kindIDsGone:

@@ -74,8 +74,8 @@ func PassOne(w Writer, p *state.Partition, cur *state.Cursor, off queend.Offset,
 
 // finisher sorts the messages that a step passes by their ends. It gets them in order.
 type finisher struct {
-	w Writer
-	*Step
+	w              Writer
+	Step           // a copy, so that the caller's may stay on its stack
 	before         delivery.Position
 	own            []Entry // the rest of Step.Own
 	unmatched      []state.DoneRange
@@ -87,7 +87,7 @@ type finisher struct {
 
 func newFinisher(w Writer, s *Step) *finisher {
 	slices.SortStableFunc(s.Own, func(a, b Entry) int { return cmp.Compare(a.At.Offset, b.At.Offset) })
-	f := &finisher{w: w, Step: s, own: s.Own, unmatched: s.Unmatched}
+	f := &finisher{w: w, Step: *s, own: s.Own, unmatched: s.Unmatched}
 	f.before = delivery.Position{Cursor: s.Before, Committed: s.Before.Committed}
 	f.before.Next = max(s.Before.Committed+1, s.Partition.Start)
 	// Messages that were removed have ended then, but a worker that still holds one may complete it.

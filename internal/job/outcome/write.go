@@ -100,7 +100,7 @@ func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
 func (w Writer) pushTo(partition string, entries []Entry, key func(*Entry) []byte) {
 	slot := w.nextSlot(partition)
 	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, len(entries))
-	var body codec.Encoder
+	body := codec.Encoder{Buf: make([]byte, 0, 64)} // enough for a range
 	for i := range entries {
 		body.Buf = body.Buf[:0]
 		entries[i].encode(&body, w.version(), w.group.ID)

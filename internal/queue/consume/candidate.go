@@ -34,7 +34,7 @@ type candidate struct {
 	jobs       *jobCandidate // nil unless it delivers jobs
 	portion    int           // of jobs in one turn, or 0 if it has only one turn
 	reserved   int           // the messages that it was picked for
-	deliversAt int           // the max at which prepare has just found that it delivers msgs and no more, or 0
+	deliversAt int           // a max at which prepare has just found that it delivers msgs and no more, or 0
 }
 
 // DamagePause is how long pops skip an unreadable partition and serve the others.

@@ -41,6 +41,11 @@ func (pc *parallelClaim) partitionsOf(n int) int {
 	return 0
 }
 
+// room returns how many more new jobs the claim may lease below the bound of open jobs (P8).
+func (pc *parallelClaim) room(g *state.Group) int {
+	return max(pc.svc.delivery.JobRoom(g)-pc.opened, 0)
+}
+
 // job returns the state of one of the candidate's jobs before the claim.
 func (c *candidate) job(off queend.Offset) *state.JobState {
 	if off < c.pos.Untouched() {

@@ -28,6 +28,8 @@ type jobCandidate struct {
 	edit    *state.JobEdit
 	ends    []outcome.Entry // of the expired jobs and those that are given up
 
+	areAllNew bool // the last selection has met no retry
+
 	jobsToPass
 }
 
@@ -59,6 +61,7 @@ func (pc *parallelClaim) prepare(c *candidate, maxBytes int64) popVerdict {
 	s := jobSelection{p: pc.pop, c: c, now: pc.svc.engine.Now(), bytes: maxBytes}
 	s.hasCancels = pc.svc.state.HasCancels(c.partition)
 	s.fill()
+	c.jobs.areAllNew = s.met[retries] == 0
 	v := pc.judge(&s)
 	v.cutShort, v.unread = s.cutShort, s.unread
 	return v
@@ -180,7 +183,7 @@ func (s *jobSelection) allowed(source jobSource, n int) int {
 	if source == retries {
 		return n
 	}
-	return max(min(n, s.p.svc.delivery.JobRoom(s.c.group)-s.p.parallel.opened), 0)
+	return min(n, s.p.parallel.room(s.c.group))
 }
 
 // count counts the jobs of a source, up to a number.

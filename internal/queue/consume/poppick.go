@@ -176,8 +176,12 @@ func (pk *popPicker) pick(part *state.Partition, g *state.Group, left *int) {
 func (pk *popPicker) prepare(c *candidate) popVerdict {
 	v := pk.pop.claim.prepare(c, pk.svc.engine.Config.PopMaxBytes)
 	c.deliversAt = 0
-	if v.action == actionDeliver && c.jobs == nil && v.passTo == 0 && len(v.unwanted) == 0 {
+	switch {
+	case v.action != actionDeliver || v.passTo > 0 || len(v.unwanted) > 0 || v.passesJobs || v.cutShort:
+	case c.jobs == nil:
 		c.deliversAt = c.max
+	case c.jobs.areAllNew: // the share of retries would depend on the size of the batch
+		c.deliversAt = len(c.msgs) // the reservation lowers max to this
 	}
 	return v
 }

@@ -62,9 +62,12 @@ func (r *room) notePrecedence(c *candidate, v *popVerdict, now int64) {
 
 // stillDelivers reports whether the verdict for which a candidate was picked stands. The state and the time are the
 // same, but earlier candidates may have taken room, or begun a trial that this one must stay apart from (A3).
-func (c *candidate) stillDelivers(left *room) bool {
+func (cl *popClaim) stillDelivers(c *candidate, left *room) bool {
 	picked := c.deliversAt
 	c.deliversAt = 0 // the claim changes the state
+	if c.jobs != nil && picked > cl.pop.parallel.room(c.group) {
+		return false
+	}
 	return picked == c.max && payloadBytes(c.msgs) <= left.payloadBytes && !delivery.HasSuspects(c.group)
 }
 
@@ -83,7 +86,7 @@ func (cl *popClaim) decide(c *candidate, left *room) popVerdict {
 		c.max = min(c.max, left.partitions)
 	}
 	v := popVerdict{action: actionDeliver}
-	if !c.stillDelivers(left) {
+	if !cl.stillDelivers(c, left) {
 		v = cl.prepare(c, left.payloadBytes)
 	}
 	if leavesJobs := v.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {

@@ -91,11 +91,11 @@ type Group struct {
 	leased    int        // its cursors and jobs with a lease, live or expired
 	isolation *isolation // nil while no message is suspected of crashing a worker
 
-	OpenJobs  int64                          // delivered and not done (P8)
-	retryLead int                            // how many more of its recent claims began with a retry
-	JobBatch  int                            // how many jobs its last pop wanted, which tells how many pops to wake
-	jobs      map[*state.Partition]*jobIndex // of its cursors with open jobs
-	crowded   ReadyQueue                     // the partitions whose new jobs wait for room
+	OpenJobs  int64 // delivered and not done (P8)
+	retryLead int   // how many more of its recent claims began with a retry
+	JobBatch  int   // how many jobs its last pop wanted, which tells how many pops to wake
+	jobs      jobIndexes
+	crowded   ReadyQueue // the partitions whose new jobs wait for room
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

@@ -1,6 +1,10 @@
 package delivery
 
-import "queend/internal/state"
+import (
+	"cmp"
+
+	"queend/internal/state"
+)
 
 // Grant holds tokens and a place for a pop that has chosen a partition, which may have to read from disk before
 // it can claim. The tokens stay in their buckets until the claim. Taken earlier, they would be replaced during
@@ -31,11 +35,12 @@ func (s *Scheduler) Allowance(p *state.Partition, own *Grant, leases bool, now i
 	if own != nil && own.scheduler == s {
 		most, held = int(own.reserved), own.usage
 	}
-	name := s.KeyOf(p)
-	k, rules := s.keys[name], s.flow.RulesOf(name)
+	k := s.slotOf(p).key
 	if k == nil {
-		k = &key{}
+		name := s.KeyOf(p)
+		k = cmp.Or(s.keys[name], &key{name: name})
 	}
+	rules := s.flow.RulesOf(k.name)
 	places := min(k.places(rules.Concurrency), s.places(s.flow.Policy.Concurrency))
 	if now < rules.PausedUntil || leases && places < 1-int(held.promised) {
 		return 0
@@ -56,11 +61,7 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 	if g.scheduler != s {
 		g.End(0, now)
 	}
-	k := s.activate(p)
-	if s.Has(p) {
-		s.dequeue(k, p)
-		s.freeIfIdle(p, s.slots[p.ID])
-	}
+	k := s.take(p)
 	if n > 0 && !g.Held() {
 		k.turn = max(k.turn, s.virtual[k.priority])
 		g.before = standing{
@@ -82,6 +83,19 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 	s.charge(k, n-int(g.reserved))
 	s.hold(g, k, want)
 	s.place(k, now)
+}
+
+// take removes a partition from the ready ones, and returns its key, which the caller must place.
+func (s *Scheduler) take(p *state.Partition) *key {
+	at := s.slots[p.ID]
+	if at == nil {
+		return s.activate(p)
+	}
+	if at.ready != nil {
+		s.dequeue(at)
+		s.freeIfIdle(p, at)
+	}
+	return at.key
 }
 
 // charge moves the turn of a key by a number of messages.
@@ -177,10 +191,10 @@ func (t Turn) Restore(now int64) {
 // PutFirst moves a partition to the front of its key's list, if it is ready with that priority.
 func (s *Scheduler) PutFirst(p *state.Partition, priority uint8) {
 	if s.Has(p) && s.PriorityOf(p) == priority {
-		k := s.keys[s.KeyOf(p)]
-		s.dequeue(k, p)
-		s.enqueue(k, p, priority)
-		*k.first(priority) = s.slots[p.ID]
+		at := s.slots[p.ID]
+		s.dequeue(at)
+		s.enqueue(at, p, priority)
+		*at.key.first(priority) = at
 	}
 }
 
@@ -191,12 +205,13 @@ func (s *Scheduler) PutAfter(p, other *state.Partition) bool {
 		return false
 	}
 	if p != other {
-		k := s.keys[s.KeyOf(p)]
-		s.dequeue(k, p)
-		first := *k.first(priority)
-		*k.first(priority) = s.slots[other.ID].next // enqueue inserts before the first
-		s.enqueue(k, p, priority)
-		*k.first(priority) = first
+		at := s.slots[p.ID]
+		s.dequeue(at)
+		head := at.key.first(priority)
+		first := *head
+		*head = s.slots[other.ID].next // enqueue inserts before the first
+		s.enqueue(at, p, priority)
+		*head = first
 	}
 	return true
 }

@@ -70,6 +70,7 @@ func (k *key) first(priority uint8) **slot {
 
 // slot is what the scheduler knows of a partition that is ready or leased.
 type slot struct {
+	key        *key             // which stays active for as long as it has a slot
 	ready      *state.Partition // nil unless it is in the list of its key
 	prev, next *slot            // its neighbours in that list
 	priority   uint8            // of that list
@@ -78,8 +79,8 @@ type slot struct {
 }
 
 // enqueue appends a partition to a ready list of its key.
-func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
-	at := s.slots[p.ID]
+func (s *Scheduler) enqueue(at *slot, p *state.Partition, priority uint8) {
+	k := at.key
 	at.ready, at.priority = p, priority
 	if first := *k.first(priority); first == nil {
 		k.lists |= 1 << priority
@@ -94,8 +95,8 @@ func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
 }
 
 // dequeue removes a partition from its ready list.
-func (s *Scheduler) dequeue(k *key, p *state.Partition) {
-	at := s.slots[p.ID]
+func (s *Scheduler) dequeue(at *slot) {
+	k := at.key
 	if at.next == at {
 		k.lists &^= 1 << at.priority
 		*k.first(at.priority) = nil

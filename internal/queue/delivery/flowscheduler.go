@@ -131,21 +131,20 @@ func (s *Scheduler) Update(p *state.Partition, is KeyStanding, now int64) {
 		return
 	}
 	if at == nil {
-		at = new(slot)
+		at = &slot{key: s.activate(p)}
 		s.slots[p.ID] = at
 	}
-	k := s.activate(p)
-	change := is.Leased - at.leased
+	k, change := at.key, is.Leased-at.leased
 	at.leased, k.leased, s.leased = is.Leased, k.leased+change, s.leased+change
 	if at.ready != nil {
 		k.morePops += int32(is.MorePops) - int32(at.morePops)
 	}
 	at.morePops = is.MorePops
 	if at.ready != nil && (!is.Ready || at.priority != is.Priority) {
-		s.dequeue(k, p)
+		s.dequeue(at)
 	}
 	if at.ready == nil && is.Ready {
-		s.enqueue(k, p, is.Priority)
+		s.enqueue(at, p, is.Priority)
 	}
 	s.freeIfIdle(p, at)
 	s.place(k, now)

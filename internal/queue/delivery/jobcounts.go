@@ -161,5 +161,6 @@ func (d *Dispatcher) Lapsed(lease queend.ID) bool { return d.lapsed.get(lease) !
 
 // WithOpenJobs returns the partitions in which the cursor of a group has state.Jobs, in the order of their creation.
 func WithOpenJobs(g *state.Group) []*state.Partition {
-	return slices.SortedFunc(maps.Keys(Of(g).jobs), func(a, b *state.Partition) int { return cmp.Compare(a.ID, b.ID) })
+	byID := func(a, b *state.Partition) int { return cmp.Compare(a.ID, b.ID) }
+	return slices.SortedFunc(maps.Keys(Of(g).jobs.all), byID)
 }

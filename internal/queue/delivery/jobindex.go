@@ -30,6 +30,34 @@ func newJobIndex() *jobIndex {
 	return &jobIndex{timed: spanSet{less: byEnd}, due: spanSet{less: byRank}, leases: spanSet{less: byLease}}
 }
 
+// jobIndexes has the indexes of a group's cursors with open jobs. It remembers its last answer, because a claim or an
+// ack asks for the same partition about ten times in a row. The zero value is empty.
+type jobIndexes struct {
+	all       map[*state.Partition]*jobIndex
+	last      *state.Partition
+	lastIndex *jobIndex
+}
+
+// find returns the index of a partition, or nil.
+func (s *jobIndexes) find(p *state.Partition) *jobIndex {
+	if p != s.last {
+		s.last, s.lastIndex = p, s.all[p]
+	}
+	return s.lastIndex
+}
+
+func (s *jobIndexes) put(p *state.Partition, x *jobIndex) {
+	if s.all == nil {
+		s.all = map[*state.Partition]*jobIndex{}
+	}
+	s.all[p], s.last, s.lastIndex = x, p, x
+}
+
+func (s *jobIndexes) remove(p *state.Partition) {
+	delete(s.all, p)
+	s.last, s.lastIndex = p, nil
+}
+
 // rankNew is the rank of jobs that were never delivered. That of the others is their number of losses.
 const rankNew = -1
 

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"slices"
 
 	"queend/internal/state"
@@ -11,22 +12,15 @@ var noJobs jobIndex
 
 // indexOf returns the index of a cursor for reading.
 func indexOf(p *state.Partition, g *state.Group) *jobIndex {
-	if x := Of(g).jobs[p]; x != nil {
-		return x
-	}
-	return &noJobs
+	return cmp.Or(Of(g).jobs.find(p), &noJobs)
 }
 
 // ownIndex returns the index of a cursor, which it creates if needed.
 func (d *Dispatcher) ownIndex(p *state.Partition, g *state.Group) *jobIndex {
-	own := Of(g)
-	x := own.jobs[p]
+	x := Of(g).jobs.find(p)
 	if x == nil {
-		if own.jobs == nil {
-			own.jobs = map[*state.Partition]*jobIndex{}
-		}
 		x = newJobIndex()
-		own.jobs[p] = x
+		Of(g).jobs.put(p, x)
 		d.charge(g, x, jobUsage{bytes: indexBytes}, 1)
 	}
 	return x
@@ -91,7 +85,7 @@ func (d *Dispatcher) JobsChanged(p *state.Partition, g *state.Group, finished in
 
 // forgetJobs drops the index of a cursor, with the leases and trials of the jobs that are still in it.
 func (d *Dispatcher) forgetJobs(p *state.Partition, g *state.Group) {
-	x := Of(g).jobs[p]
+	x := Of(g).jobs.find(p)
 	if x == nil {
 		return
 	}
@@ -104,7 +98,7 @@ func (d *Dispatcher) forgetJobs(p *state.Partition, g *state.Group) {
 	}
 	d.forgetUnion(p, x)
 	d.charge(g, x, x.usage, -1)
-	delete(Of(g).jobs, p)
+	Of(g).jobs.remove(p)
 }
 
 // advanceStep is how many spans one call of advance moves.

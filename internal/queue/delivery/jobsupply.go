@@ -92,7 +92,7 @@ func NewFirst(p *state.Partition, g *state.Group) bool { return indexOf(p, g).ne
 
 // NoteTurn records whether a claim begins with a retry.
 func NoteTurn(p *state.Partition, g *state.Group, retry bool) {
-	if x := Of(g).jobs[p]; x != nil {
+	if x := Of(g).jobs.find(p); x != nil {
 		x.newFirst = retry
 	}
 	if s := Of(g).scheduled; s != nil && s.lastRetry == p {
@@ -190,8 +190,7 @@ func (d *Dispatcher) newJobReadiness(p *state.Partition, g *state.Group, now int
 	case d.JobRoom(g) == 0:
 		return Crowded, now + recheckCrowded
 	}
-	pushed, known := KnownTimestamp(g, p, first)
-	if due := d.VisibleAt(p, Position{Next: first}, pushed, known); due > now {
+	if due := d.nextVisibleAt(p, g, Position{Next: first}); due > now {
 		return Waiting, due
 	}
 	return Ready, state.Never

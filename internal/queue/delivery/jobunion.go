@@ -129,7 +129,7 @@ type JobTables []*state.Jobs
 // OpenJobsOf returns the tables of all groups but one, which may be nil.
 func OpenJobsOf(p *state.Partition, except *state.Group) (tables JobTables) {
 	for _, g := range p.Queue.Groups {
-		if g != except && Of(g).jobs[p] != nil {
+		if g != except && Of(g).jobs.find(p) != nil {
 			tables = append(tables, p.Cursors.Find(g.ID).Jobs())
 		}
 	}

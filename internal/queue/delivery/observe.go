@@ -152,7 +152,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))
 	}
-	for p := range Of(g).jobs {
+	for p := range Of(g).jobs.all {
 		d.forgetJobs(p, g)
 	}
 	d.wakeAll(&Of(g).Waiters)

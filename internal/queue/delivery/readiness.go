@@ -137,18 +137,22 @@ func (d *Dispatcher) orderedReadiness(
 		}
 		return Idle, 0
 	}
-	first, known := p.LastPush, true
-	if o := &p.Queue.Options; o.DelayedProcessing > 0 || o.WindowBuffer > 0 { // only they are worth the cache misses
-		first, known = KnownTimestamp(g, p, pos.Next)
-	}
-	due := d.VisibleAt(p, pos, first, known)
-	if due > now {
+	if due := d.nextVisibleAt(p, g, pos); due > now {
 		return Waiting, due
 	}
 	if until := pos.IsolatedUntil(g, p); until > now {
 		return Isolated, until
 	}
 	return Ready, 0
+}
+
+// nextVisibleAt is VisibleAt with the timestamp that is in memory.
+func (d *Dispatcher) nextVisibleAt(p *state.Partition, g *state.Group, pos Position) int64 {
+	first, known := p.LastPush, true
+	if o := &p.Queue.Options; o.DelayedProcessing > 0 || o.WindowBuffer > 0 { // only they are worth the cache misses
+		first, known = KnownTimestamp(g, p, pos.Next)
+	}
+	return d.VisibleAt(p, pos, first, known)
 }
 
 // VisibleAt returns when the first pending message may be delivered, given its timestamp (R50,
