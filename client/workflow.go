@@ -222,7 +222,7 @@ type ChildOutcome struct {
 	State     JobState
 	Result    json.RawMessage
 	Error     string
-	Omitted   bool // the parent's journal had no room for the result or the error
+	Omitted   bool // the result or the error was erased, or the parent's journal had no room for it
 }
 
 func (o ChildOutcome) failed() bool { return o.State != JobCompleted }
@@ -244,9 +244,9 @@ func (e *ChildFailed) Error() string {
 // Is reports whether target is [ErrDeadLetter].
 func (e *ChildFailed) Is(target error) bool { return target == ErrDeadLetter }
 
-// ErrResultOmitted is an error of [Children]: all have completed, but the journal had no room for the result of one.
-// It also matches [ErrDeadLetter].
-var ErrResultOmitted = fmt.Errorf("%w: the results of the children are past their limit, so one was omitted",
+// ErrResultOmitted is an error of [Children]: all have completed, but the result of one was erased, or the journal had
+// no room for it. It also matches [ErrDeadLetter].
+var ErrResultOmitted = fmt.Errorf("%w: the result of a child was omitted: it is erased or the journal is full",
 	ErrDeadLetter)
 
 // Children is a [Step] that pushes up to 10,000 jobs once, and returns their results in the order of items. Until all

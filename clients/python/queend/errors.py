@@ -137,7 +137,7 @@ class ChildOutcome:
     state: str
     result: Any
     error: str | None
-    omitted: bool  # the journal had no room for its result or error
+    omitted: bool  # its result or error was erased, or the journal had no room for it
 
 
 class ChildFailed(DeadLetter):
@@ -156,7 +156,7 @@ class ChildFailed(DeadLetter):
 
 def _problem_of(child: ChildOutcome) -> str:
     if child.state == "completed":
-        return f"the result of job {child.id!r} was omitted, because the journal has no room for it"
+        return f"the result of job {child.id!r} was omitted, because it is erased or the journal is full"
     detail = f": {child.error.splitlines()[0]}" if child.error else ""
     return f"job {child.id!r} is {child.state}{detail}"
 

@@ -175,7 +175,7 @@ export class ChildFailed extends DeadLetter {
 
 function problemOf({ id, state, error }: ChildOutcome): string {
   const job = `job ${JSON.stringify(id)}`;
-  if (state === 'completed') return `the result of ${job} was omitted, because the journal has no room for it`;
+  if (state === 'completed') return `the result of ${job} was omitted, because it is erased or the journal is full`;
   return `${job} is ${state}${error ? `: ${error.split('\n', 1)[0]}` : ''}`;
 }
 
