@@ -9,6 +9,7 @@ import (
 	"queend/internal/job"
 	"queend/internal/job/journal"
 	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -144,6 +145,37 @@ func (p *runPlay) purge() error {
 		j.purged = j.state.Final()
 	}
 	_, err := p.b.Admin.Purge(p.ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: queue})
+	return err
+}
+
+// replay lets a new group read a queue, and deletes that group again. It must get no job twice, and no run that is
+// alive (WF5).
+func (p *runPlay) replay() error {
+	queue := pick(p.Rand, runQueues...)
+	if !slices.ContainsFunc(p.workers, func(w *runWorker) bool { return w.run.queue == queue && !w.run.gone }) {
+		return nil // the new group would be the only one
+	}
+	p.note("replay %s", queue)
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, Group: "replay", Mode: "all", Batch: 100}
+	for seen, more := map[string]bool{}, true; more; {
+		res, err := p.b.Consumer.Pop(p.ctx, req)
+		if err != nil {
+			return err
+		}
+		more = len(res.Messages) > 0
+		for _, m := range res.Messages {
+			id := string(m.TxnID)
+			alive := p.model.where(func(j *modelRun) bool {
+				isRun := j.written > 0 || j.state == job.Suspended
+				return j.queue == queue && j.id == id && isRun && !j.state.Final()
+			})
+			if seen[id] || len(alive) > 0 {
+				return fmt.Errorf("a new group gets a copy of %s/%s", queue, id)
+			}
+			seen[id] = true
+		}
+	}
+	_, _, err := p.b.Admin.DeleteGroup(p.ctx, state.DefaultTenant, req.Group, &queue, true)
 	return err
 }
 

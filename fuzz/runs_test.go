@@ -65,7 +65,7 @@ func (p *runPlay) play(length int) error {
 		slices.Repeat([]func() error{p.pop, p.pop, p.record, p.record, p.suspend}, 8),
 		slices.Repeat([]func() error{p.push, p.send, p.ack, p.retry, p.wait, p.pushChildren}, 5),
 		slices.Repeat([]func() error{p.cancel, p.retryFrom, p.restart, p.maintain}, 3),
-		[]func() error{p.purge, p.deleteQueue, p.deleteLetter},
+		[]func() error{p.purge, p.deleteQueue, p.deleteLetter, p.replay, p.replay},
 	)
 	for range length {
 		if err := p.step(pick(p.Rand, requests...)); err != nil {

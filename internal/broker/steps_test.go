@@ -206,16 +206,14 @@ func TestWF1_StepsNeedAJobOfOneGroup(t *testing.T) {
 	r.wantCode(r.take("plain").tryRecord(stepOf("one", "1")), engine.CodeBadRequest)
 
 	r = newStepRig(t)
-	r.popAs("first", 1).want("a").ack("a=retry")
-	held := r.popAs("first", 1)
+	r.must(r.trySend("a", "early", "0")) // which begins a run without a group
+	held, other := r.popAs("first", 1).want("a"), r.popAs("second", 1).want("a")
 	w := &stepWorker{held, job.Report{Scope: scopeOfQ(""), Ref: refOf("a"), Lease: held.LeaseID.String()}}
 	w.step("one", "1")
-	other := r.popAs("second", 1).want("a")
-	assert.Assert(t, !other.Messages[0].Journal)
 	intruder := &stepWorker{other, job.Report{Scope: scopeOfQ(""), Ref: refOf("a"), Lease: other.LeaseID.String()}}
 	assert.ErrorContains(t, intruder.tryRecord(stepOf("two", "2")), `belong to the consumer group "first"`)
 	other.ack("a=completed")
-	w.suspend(job.Suspension{Events: new(int64(0))})
+	w.suspend(job.Suspension{Events: new(int64(1))})
 	r.must(r.trySend("a", "go", "1"))
 	r.runFor(state.Millisecond)
 	r.popAs("second", 1).want("")

@@ -164,7 +164,7 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 	}
 	w := outcome.For(r.svc.engine, rec, owner)
 	if len(x.Ranges) > 0 {
-		r.importRanges(w, entry, x)
+		r.importRanges(rec, w, entry, x)
 		return
 	}
 	entry.Job = r.jobAt(&x.Place)
@@ -184,10 +184,13 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 }
 
 // importRanges adds ranges even if some of their messages are pending or have ended here. That end is the later one.
-func (r *reader) importRanges(w outcome.Writer, like outcome.Entry, x *Record) {
+func (r *reader) importRanges(rec *state.Record, w outcome.Writer, like outcome.Entry, x *Record) {
 	p := r.State.Partition(r.queue, cmp.Or(x.Partition, state.DefaultPartition))
 	if p == nil || x.Ranges[len(x.Ranges)-1].End > p.End {
 		return
+	}
+	if like.Kind == outcome.Suspended {
+		outcome.Supersede(r.State, rec, p.ID, x.Ranges...)
 	}
 	for _, entry := range w.Join(like, p.ID, x.Ranges) {
 		r.Import(w, &entry)

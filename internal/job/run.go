@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"queend"
 	"queend/internal/job/journal"
 	"queend/internal/job/outcome"
 	"queend/internal/state"
@@ -64,6 +65,7 @@ func (r *reader) checkJobQueue(name string, q *state.Queue) error {
 var errOrdered = badRequest("steps do not work in an ordered partition, whose order a suspension would break")
 
 // heldRun returns the run of a job that a worker holds, or a new one. Either belongs to the group of that worker.
+// It may commit records, so the caller must not have begun one.
 func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 	p, g := held.Partition, held.Group
 	if !p.HoldsJobs() || !p.Cursors.Find(g.ID).Parallel(p) {
@@ -76,8 +78,25 @@ func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 	if owner := cmp.Or(r.State.OwnerOf(&run), g); owner != g {
 		return run, badRequest("the steps of the job belong to the consumer group %q", owner.Name)
 	}
+	if run.Group == 0 && err == nil {
+		r.supersedeEarlier(g, held.job())
+	}
 	run.Group = g.ID
 	return run, err
+}
+
+// supersedeEarlier commits that a job has left the messages from before its replays, when it had no run yet (WF5).
+func (r *reader) supersedeEarlier(g *state.Group, job outcome.Job) {
+	for _, earlier := range r.Replays(g, r.First(g, job)) {
+		if !r.Ready || earlier.At == job.At {
+			return
+		}
+		if off := earlier.At.Offset; off != queend.NoOffset {
+			rec := r.svc.engine.Begin()
+			outcome.Supersede(r.State, rec, earlier.At.Partition, state.OffsetRange{From: off, End: off + 1})
+			r.svc.engine.Commit(rec)
+		}
+	}
 }
 
 // appendTo adds entries to a journal of a run, whose queue must exist. The caller then stores the run. After an error

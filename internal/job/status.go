@@ -69,13 +69,18 @@ func (r *reader) statusOf(g *state.Group, s subject) status {
 		job := pos.Standing(p, off)
 		removedWhileRunning := off < p.Start && job.Leased(r.Now) && !pos.Cursor.IsDone(off)
 		unfinished := removedWhileRunning || pos.IsPending(g, p, off)
-		if r.Needs(exact) && unfinished {
+		if r.Needs(exact) && unfinished && !r.isPassedAsSuperseded(p, off, &job) {
 			r.addPending(&v, p, &job)
 			return v
 		}
 	}
 	r.addEnd(&v, p)
 	return v
+}
+
+// isPassedAsSuperseded reports whether a pop will pass a pending message, because its job has moved on (WF5).
+func (r *reader) isPassedAsSuperseded(p *state.Partition, off queend.Offset, job *state.JobState) bool {
+	return job.Deliveries == 0 && p.Queue.Options.Parallel && new(outcome.Superseded).Has(r.State, p, off)
 }
 
 // addPending reads the state of a message that its group has not passed from the cursor.
@@ -148,6 +153,12 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 	end := r.Ending(g, s.Job, s.pushed)
 	if end.Kind == outcome.Reopened && end.IsImported() { // only its source could infer the end
 		end.Kind = outcome.Unknown
+	}
+	if end.Kind == outcome.Skipped && p != nil && new(outcome.Superseded).Has(r.State, p, s.At.Offset) {
+		end = r.Find(g, outcome.Replayed, s.Job, s.pushed) // only the message was skipped, and its job has moved on
+		if end.Kind == 0 || end.LeadsBack() {
+			end = outcome.Entry{Kind: outcome.Suspended}
+		}
 	}
 	if end.Kind == outcome.Unknown || end.IsImported() {
 		s, end = r.endOfOriginal(g, s, end)

@@ -61,7 +61,7 @@ func (s *Step) check() error {
 func (r *reader) runForStep(job *heldJob, step *Step) (run state.Run, isNew bool, err error) {
 	run, err = r.heldRun(job)
 	switch {
-	case err != nil || step.Sequence <= run.Written:
+	case err != nil || !r.Ready || step.Sequence <= run.Written:
 		return run, false, err
 	case step.Sequence > run.Written+1:
 		return run, false, badRequest("sequence is %d, but the next of the journal is %d", step.Sequence, run.Written+1)

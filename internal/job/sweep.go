@@ -24,6 +24,7 @@ const (
 type sweeper struct {
 	running sync.Mutex // guards the rest, and is taken before the state lock
 	next    [len(noteKinds)]state.AnnotationKey
+	nextRow string // see outcome.SweepSuperseded
 	linksAt int64
 }
 
@@ -46,6 +47,9 @@ func (svc *Service) Sweep() {
 				svc.engine.Unlocked(func() {})
 			}
 		}
+		rec := svc.engine.Begin()
+		s.nextRow = outcome.SweepSuperseded(svc.state, rec, s.nextRow, sweepStep)
+		svc.engine.Commit(rec)
 		if svc.engine.Now() >= s.linksAt {
 			s.linksAt, outcomeQueue = svc.engine.Now()+linkPeriod, svc.outcomeQueues()
 		}

@@ -11,6 +11,7 @@
 //	unfinished.go          whether that is a timer or a message that is not over
 //	history.go             the attempts and the log of a job
 //	run.go                 the chunks of journals, and what is kept of a run
+//	superseded.go          the messages that a run has left behind
 //	notice.go              telling another queue of a failure
 //	imported.go            the entries from another broker
 //	restored.go            the messages that have come back after a purge

@@ -33,7 +33,7 @@ type jobCandidate struct {
 
 // jobsToPass are the jobs that a claim takes out of the line without delivering them.
 type jobsToPass struct {
-	ranges    []state.DoneRange // removed or unmatched
+	ranges    []state.DoneRange // removed, unmatched, or copies of runs
 	unmatched int64
 	cancelled []segment.Message
 	expired   []segment.Message
@@ -140,6 +140,7 @@ type jobSelection struct {
 
 	cutShort, unread bool // for the verdict
 	hasCancels       bool
+	superseded       outcome.Superseded
 	undecryptable    *queend.Offset // a job before which it has stopped
 
 	source jobSource
@@ -268,6 +269,8 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		return false
 	}
 	switch {
+	case job.Deliveries == 0 && s.isCopy(m.Offset):
+		c.jobs.ranges = append(c.jobs.ranges, state.DoneRange{First: m.Offset, Last: m.Offset})
 	case s.hasCancels && s.p.svc.state.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
@@ -285,6 +288,25 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	s.bytes -= int64(len(m.Payload))
 	s.met[s.source]++
 	return true
+}
+
+// isCopy reports whether a message would be a second copy of a run, which has moved on from it or is unfinished in
+// another group (WF5).
+func (s *jobSelection) isCopy(off queend.Offset) bool {
+	all, p := s.p.svc.state, s.c.partition
+	if s.superseded.Has(all, p, off) {
+		return true
+	}
+	if len(p.Queue.Groups) == 1 || !all.HasPlacedRuns() {
+		return false
+	}
+	run, _ := all.RunAt(p.Queue, state.Address{Partition: p.ID, Offset: off})
+	owner := all.OwnerOf(&run)
+	if owner == nil || owner == s.c.group {
+		return false
+	}
+	pos, _ := delivery.PositionOf(nil, owner, p) // an estimate takes more messages to be pending
+	return pos.IsPending(owner, p, off)
 }
 
 // isDelayed reports whether the options of the queue hold a new job back (R50, R51). The time of the first is kept as

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"slices"
 
+	"queend"
 	"queend/internal/job/outcome"
 	"queend/internal/queue/header"
 	"queend/internal/state"
@@ -102,6 +103,9 @@ func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 		if err := r.to.EditRun(&run); err != nil {
 			return err
 		}
+	}
+	if off := run.At.Offset; off != queend.NoOffset {
+		outcome.Supersede(s, rec, run.At.Partition, state.OffsetRange{From: off, End: off + 1})
 	}
 	run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
 	if run.Reported { // it is now a job of its own, which no cancel of a former ancestor reaches (WF7)

@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+)
+
+var toTheStart = admin.SeekTarget{ToBeginning: true}
+
+// sleepOften takes the next job of q through some sleeps, and leaves it waiting.
+func (r *rig) sleepOften(n int) {
+	r.Helper()
+	for i := range n {
+		r.take("q").sleep(fmt.Sprint("nap", i), state.Second)
+		r.runFor(2 * state.Second)
+	}
+}
+
+func TestWF5_AReplayGivesAFinishedJobOnce(t *testing.T) {
+	for _, later := range []int64{state.Second, 2 * state.Hour} { // the second outlasts the recorded ends
+		r := newStepRig(t, "resultRetentionSeconds=60")
+		r.sleepOften(5)
+		r.take("q").end("completed", "")
+		r.pushTo("q", "", "plain")
+		r.take("q").end("completed", "")
+		r.runFor(later)
+		r.flushed()
+		r.reopen()
+
+		r.seekJobs(toTheStart)
+		again := r.popAs("", 10).want("a plain")
+		assert.Assert(t, !again.Messages[0].Journal)
+		r.states("a=running")
+		again.ack("a=completed plain=completed")
+		r.states("a=completed")
+		assert.Equal(t, r.listed(job.Skipped), "")
+		r.popAs("new", 10).want("a plain")
+	}
+}
+
+func TestWF5_AReplayGivesNoCopyOfASuspendedJob(t *testing.T) {
+	r := newPoolRig(t, "onExpiry=deadLetter")
+	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 3 }) // which its first message outlives
+	r.sleepOften(2)
+	r.take("q").sleep("long", state.Hour)
+	r.seekJobs(toTheStart)
+	r.states("a=suspended")
+	r.idle("q")
+	r.lastingStates("a=suspended")
+	r.popAs("new", 10).want("")
+	assert.Equal(t, len(r.b.Engine.State.DeadLetters), 0)
+
+	r.runFor(state.Hour)
+	r.popAs("new", 10).want("")
+	assert.Assert(t, r.popAs("", 10).want("a").Messages[0].Journal)
+}
+
+func TestWF5_OnlyItsOwnGroupGetsAJobThatHasWoken(t *testing.T) {
+	r := newStepRig(t)
+	r.sleepOften(2)
+	r.seekJobs(toTheStart)
+	r.popAs("new", 10).want("")
+	assert.Assert(t, r.popAs("", 10).want("a").Messages[0].Journal)
+}
+
+func TestWF5_AReplayGivesNoCopyOfARetriedDeadLetter(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").step("one", "1").end("dlq", "")
+	r.retryJob("a")
+	r.seekJobs(toTheStart)
+	r.states("a=waiting")
+	got := r.popAs("", 10)
+	assert.Assert(t, len(got.Messages) == 1 && got.Messages[0].Journal, "%d messages", len(got.Messages))
+	r.lastingStates("a=running")
+}
+
+func TestWF5_AReplayGivesNoCopyOfAJobThatWasRetriedBeforeItsFirstStep(t *testing.T) {
+	r := newStepRig(t)
+	for range 2 {
+		r.take("q").end("dlq", "")
+		r.retryJob("a")
+	}
+	r.flushed()
+	r.reopen()
+	r.take("q").sleep("nap", state.Hour)
+	r.seekJobs(toTheStart)
+	r.idle("q")
+	r.lastingStates("a=suspended")
+}
+
+func TestWF5_WhatASuspensionLeavesInMemoryGoesWithItsMessage(t *testing.T) {
+	const jobs = 600 // more than one row holds
+	r := newPoolRig(t)
+	before := r.b.Engine.State.Rows.Len()
+	for i := range jobs {
+		r.pushTo("q", "", fmt.Sprint(i))
+		r.claim("q").suspend(job.Suspension{Events: new(int64(0))})
+	}
+	r.pushTo("q", "", "plain")
+	r.runFor(state.Second)
+	r.seekJobs(toTheStart)
+	r.popAs("", 10).want("plain").ack("plain=completed")
+
+	_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
+	r.must(err)
+	r.runFor(state.Second)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), before)
+}
