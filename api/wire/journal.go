@@ -34,7 +34,7 @@ type JournalEntry struct {
 
 	Value        json.RawMessage `json:"value,omitempty"`
 	Error        string          `json:"error,omitempty"`
-	ValueOmitted bool            `json:"valueOmitted,omitempty"` // the results of the children are past their limit
+	ValueOmitted bool            `json:"valueOmitted,omitempty"` // a child's value or error is erased or past the limit
 }
 
 // Journal is a page of the entries of a run. That of a job without a journal is empty.

@@ -15,6 +15,7 @@ import (
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
 	"queend/internal/job/journal"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
@@ -125,6 +126,24 @@ func TestAnImportKeepsTheStepsOfJobs(t *testing.T) {
 	to.importLines(export)
 	to.wantRun("asleep", "completed step=1 event")
 	assert.Equal(t, to.broker.Timers.Stats().Pending, 1)
+}
+
+func TestAnImportKeepsWhatAReplayAndAnErasureNeedOfARun(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.pushWorkflow("parent", 0)
+	const children = `"sequence":1,"kind":"children","name":"kids","items":[{"queue":"kids","payload":1}]`
+	from.takeJob("q").send("steps", children).send("suspend", `"events":0`)
+	from.takeJob("kids").ack("completed", 7)
+	from.broker.Jobs.EndRuns(engine.Request)
+	to.importLines(from.do("export"))
+
+	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToBeginning: true}}
+	_, err := to.broker.Admin.Seek(t.Context(), seek)
+	assert.NilError(t, err)
+	to.wantRun("parent", "suspended children child=completed7")
+	to.do("queue purge kids -erase -yes -prefix " + state.DefaultPartition)
+	to.wantRun("parent", "suspended children child=completed")
 }
 
 func TestADeadLetterKeepsItsStepsWithoutItsMessage(t *testing.T) {

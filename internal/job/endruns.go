@@ -259,15 +259,19 @@ func (x *runEnder) report(child *state.Run, v *status, parent *state.Run) {
 		stored = []byte(v.Error)
 	}
 	plain, decrypted := keys.Decrypt(stored)
-	hasRoom := to.Journal.ChildBytes+sizeOf(to.reports)+int64(len(plain)) <= journal.MaxChildBytes
+	partition := child.Home
+	if p := x.State.Partitions.Peek(child.At.Partition); p != nil {
+		partition = p.Name
+	}
+	hasRoom := to.Journal.ChildBytes+sizeOf(to.reports)+int64(len(plain)+len(partition)) <= journal.MaxChildBytes
 	switch lacksKey := !decrypted && encryption.IsMarked(stored); {
 	case len(plain) == 0:
 	case !hasRoom || lacksKey:
 		entry.Omitted = true
 	case v.State == Completed:
-		entry.Value = string(plain)
+		entry.Partition, entry.Value = partition, string(plain)
 	default:
-		entry.Error = delivery.Shorten(string(plain), maxErrorBytes)
+		entry.Partition, entry.Error = partition, delivery.Shorten(string(plain), maxErrorBytes)
 	}
 	to.Confidential = to.Confidential || decrypted
 	to.reports = append(to.reports, entry)

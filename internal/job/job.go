@@ -34,6 +34,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/job/journal"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/produce"
@@ -57,7 +58,12 @@ type Service struct {
 	Endings *endings
 	sweeper sweeper
 
-	mayNotSuspend func(*state.Partition) bool // or nil; the state lock guards it
+	// Erased returns what the erasures of a tenant take that have not yet left the files. Package erase sets it.
+	Erased func(task engine.TaskKind, tenant queend.ID) (journal.ErasedUntil, error)
+
+	// The state lock guards these.
+	mayNotSuspend func(*state.Partition) bool // or nil
+	removals      int                         // how many removals of erasures have begun
 }
 
 // New returns a Service.

@@ -38,13 +38,15 @@ func (r *reader) rewrite(x *rewriting) error {
 
 func (r *reader) rewriteOnce(x *rewriting) error {
 	var before state.Run
+	var removals int
 	err := r.plan(func() (err error) {
+		removals = r.svc.removals
 		before, err = x.find()
 		return err
 	})
 	var entries []journal.Entry
 	if err == nil && before.Journal.Length > 0 {
-		entries, _, err = r.readJournal(&before, before.Journal.Last, 0, math.MaxInt64)
+		entries, err = r.readForCopy(&before)
 	}
 	if err == nil {
 		entries, err = x.edit(entries)
@@ -56,7 +58,7 @@ func (r *reader) rewriteOnce(x *rewriting) error {
 			switch {
 			case err != nil || !r.Ready:
 				return err
-			case run.Journal != before.Journal:
+			case run.Journal != before.Journal || r.svc.removals != removals:
 				return errJournalChanged
 			}
 			return step(&run)
@@ -87,6 +89,17 @@ func (r *reader) rewriteOnce(x *rewriting) error {
 		run.Journal = written
 		return x.commit(run)
 	})
+}
+
+// readForCopy returns a whole journal without what is being erased, because the scrub may not see the copy.
+func (r *reader) readForCopy(run *state.Run) ([]journal.Entry, error) {
+	erased, err := r.svc.Erased(engine.TaskOf(r.ctx), run.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	entries, _, err := r.readJournal(run, run.Journal.Last, 0, math.MaxInt64)
+	journal.Redact(entries, erased)
+	return entries, err
 }
 
 // RetryFrom is Retry for a job that first forgets a step, and all that its workers have recorded after that (WF8).

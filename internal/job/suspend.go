@@ -86,9 +86,10 @@ func (svc *Service) Restart(ctx context.Context, held Report, payload []byte) (n
 }
 
 // DeferSuspensions makes the jobs of some partitions stay messages until release is called, so that an erasure need not
-// chase them between timers and messages. Their workers repeat the request. It has one caller at a time.
+// chase them between timers and messages. Their workers repeat the request. Any copy of a journal that is under way
+// begins again. It has one caller at a time.
 func (svc *Service) DeferSuspensions(in func(*state.Partition) bool) (release func()) {
-	svc.engine.Locked(func() { svc.mayNotSuspend = in })
+	svc.engine.Locked(func() { svc.mayNotSuspend, svc.removals = in, svc.removals+1 })
 	return func() { svc.engine.Locked(func() { svc.mayNotSuspend = nil }) }
 }
 

@@ -54,7 +54,8 @@ func (id *uuid) UnmarshalText(text []byte) error {
 
 type runEntry struct {
 	wire.JournalEntry
-	Value string `json:"value,omitempty"`
+	Value     string `json:"value,omitempty"`
+	Partition string `json:"partition,omitempty"` // of a child
 }
 
 type runTimer struct {
@@ -84,7 +85,8 @@ func runOf(x *job.ExportedRun) exportedRun {
 		Confidential: x.Confidential, DeadLetter: uuid(x.DeadLetter),
 	}
 	for i := range x.Entries {
-		out.Entries = append(out.Entries, runEntry{entryOf(&x.Entries[i]), x.Entries[i].Value})
+		entry := &x.Entries[i]
+		out.Entries = append(out.Entries, runEntry{entryOf(entry), entry.Value, entry.Partition})
 	}
 	for _, l := range x.Awaited {
 		out.Awaited = append(out.Awaited, link{l.Number, l.Depth, l.Queue, l.Home, uuid(l.ID)})
@@ -177,7 +179,7 @@ func (x *runEntry) ofBroker() (journal.Entry, error) {
 	entry := journal.Entry{
 		Kind: journal.Kind(kind), At: int64(x.At), Until: int64(x.Until), Number: x.Number, Count: x.Count,
 		Name: x.Name, Event: x.Event, Queue: x.Queue, ID: x.ID, State: string(x.State), Error: x.Error, Value: x.Value,
-		Omitted: x.ValueOmitted,
+		Omitted: x.ValueOmitted, Partition: x.Partition,
 	}
 	switch {
 	case kind < int(journal.Step):

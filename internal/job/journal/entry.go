@@ -31,7 +31,7 @@ var KindNames = [...]string{
 //
 //	| kind u8 | at | until | number | count | name | event | queue | id | state | error | value | omitted u8 |
 //
-// Texts have their length first. Other fields need a new kind.
+// A child has its partition in place of the event. Texts have their length first. Other fields need a new kind.
 type Entry struct {
 	Index int64 // in its journal; not stored
 	Kind  Kind
@@ -48,15 +48,21 @@ type Entry struct {
 	ID    string // of a child or an event
 	State string // of a child
 
+	Partition string // of a child with an error or a value, so that an erasure finds those
+
 	Error   string
 	Value   string // JSON
-	Omitted bool   // a child has an error or a value, for which the journal has no room
+	Omitted bool   // a child has an error or a value, which is erased or for which the journal has no room
 }
 
 func (x *Entry) numbers() [4]*int64 { return [...]*int64{&x.At, &x.Until, &x.Number, &x.Count} }
 
 func (x *Entry) texts() [7]*string {
-	return [...]*string{&x.Name, &x.Event, &x.Queue, &x.ID, &x.State, &x.Error, &x.Value}
+	second := &x.Event
+	if x.Kind == Child {
+		second = &x.Partition
+	}
+	return [...]*string{&x.Name, second, &x.Queue, &x.ID, &x.State, &x.Error, &x.Value}
 }
 
 // entryOverhead is about what an entry has besides its texts.

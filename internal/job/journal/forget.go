@@ -44,3 +44,18 @@ func Untaken(entries []Entry) (events []Entry) {
 	}
 	return events
 }
+
+// ErasedUntil returns the time up to which the data of a partition is erased, or 0.
+type ErasedUntil func(queue, partition string) int64
+
+// Redact takes the values and errors of erased children out of some entries, and reports whether they had any (WF9).
+func Redact(entries []Entry, erasedUntil ErasedUntil) (changed bool) {
+	for i := range entries {
+		x := &entries[i]
+		hasData := x.Kind == Child && len(x.Value)+len(x.Error) > 0
+		if hasData && x.At <= erasedUntil(x.Queue, x.Partition) {
+			x.Value, x.Error, x.Omitted, changed = "", "", true, true
+		}
+	}
+	return changed
+}

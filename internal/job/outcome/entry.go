@@ -181,10 +181,10 @@ func (x *Entry) encode(e *codec.Encoder, version byte, group queend.GroupID) {
 	e.Buf = append(e.Buf, x.Value...)
 }
 
-// Redacted returns the payload of a decoded entry without its value and its error.
-func (x Entry) Redacted() []byte {
+// Redacted returns the payload of a decoded entry without its error, and with what is kept of its value.
+func (x Entry) Redacted(kept []byte) []byte {
 	var e codec.Encoder
-	x.Value, x.Error = nil, ""
+	x.Value, x.Error = kept, ""
 	x.encode(&e, x.version, x.Group)
 	return e.Buf
 }

@@ -49,7 +49,7 @@ func FuzzEntry(f *testing.F) {
 			return
 		}
 		x.covers(x.End - 1)
-		again, err := Decode(&segment.Message{TxnID: key, Payload: x.Redacted()})
+		again, err := Decode(&segment.Message{TxnID: key, Payload: x.Redacted(nil)})
 		assert.NilError(t, err)
 		assert.Assert(t, len(again.Value) == 0 && again.Error == "")
 		assert.Assert(t, again.Kind == x.Kind && again.Is(&x.Job) && again.Home == x.Home && again.End == x.End)

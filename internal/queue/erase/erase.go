@@ -64,9 +64,11 @@ type Service struct {
 // New returns a Service.
 func New(e *engine.Engine, parts Parts) *Service {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
-	return &Service{
+	svc := &Service{
 		engine: e, state: e.State, parts: parts, LeadSignal: signal(), ScrubSignal: signal(), removing: signal(),
 	}
+	parts.Jobs.Erased = svc.unscrubbed
+	return svc
 }
 
 // Request chooses the partitions of a queue to erase. Neither they nor their messages need to exist any more.

@@ -1,12 +1,15 @@
 package erase
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"queend"
+	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/inspect"
+	"queend/internal/job/journal"
 	"queend/internal/job/outcome"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -91,6 +94,10 @@ func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
 	case q.Name == state.TracesQueue:
 		return r.tenants[q.Tenant]
 	case q.OutcomeOwner() != 0:
+		mayHoldJournals := p == nil || p.HoldsJournals() // with the results of children in any queue of the tenant
+		if owner := r.svc.state.Queues[q.OutcomeOwner()]; owner != nil && mayHoldJournals {
+			return r.tenants[owner.Tenant]
+		}
 		return r.Covers(q.OutcomeOwner(), nil)
 	case p == nil || p == q.DeadLetterPartition:
 		return r.queues[q.QueueKey] != nil
@@ -109,7 +116,7 @@ func (r *redactor) Editor(p *state.Partition) store.Edit {
 	case p == q.DeadLetterPartition:
 		return r.redactDeadLetters
 	case owner != nil:
-		return func(msgs []segment.Message) (bool, error) { return r.redactOutcomes(r.queues[owner.QueueKey], msgs) }
+		return func(msgs []segment.Message) (bool, error) { return r.redactOutcomes(owner.QueueKey, msgs) }
 	}
 	return nil
 }
@@ -162,7 +169,7 @@ func (r *redactor) redactTraces(tenant queend.ID, msgs []segment.Message) (chang
 }
 
 // redactOutcomes keeps how each job has ended. Without that entry, a failed job would read as completed.
-func (r *redactor) redactOutcomes(erased *matcher, msgs []segment.Message) (changed bool, err error) {
+func (r *redactor) redactOutcomes(queue state.QueueKey, msgs []segment.Message) (changed bool, err error) {
 	entries := make([]outcome.Entry, len(msgs))
 	for i := range msgs {
 		entries[i], err = outcome.Decode(&msgs[i])
@@ -183,9 +190,55 @@ func (r *redactor) redactOutcomes(erased *matcher, msgs []segment.Message) (chan
 	for i := range entries {
 		x := &entries[i]
 		hasData := len(x.Value)+len(x.Error) > 0 && x.Kind != outcome.Skipped // whose error is the broker's
-		if hasData && msgs[i].Time <= erased.erasedUntil(names[i]) {
-			msgs[i].Payload, changed = x.Redacted(), true
+		if hasData && msgs[i].Time <= r.queues[queue].erasedUntil(names[i]) {
+			msgs[i].Payload, changed = x.Redacted(nil), true
+		} else if x.Kind == outcome.Chunk {
+			kept, err := r.redactChunk(queue.Tenant, x.Value)
+			if err != nil {
+				return false, fmt.Errorf("journal at offset %d: %w", msgs[i].Offset, err)
+			}
+			if kept != nil {
+				msgs[i].Payload, changed = x.Redacted(kept), true
+			}
 		}
 	}
 	return changed, nil
+}
+
+// redactChunk returns the stored entries of a journal without the results of erased children, or nil if they have none.
+// It also leaves those that no key decrypts, because a lost key of any queue would otherwise hold up all erasures.
+func (r *redactor) redactChunk(tenant queend.ID, stored []byte) ([]byte, error) {
+	keys := r.svc.engine.Keys
+	plain, decrypted := keys.Decrypt(stored)
+	if !decrypted && encryption.IsEnvelope(plain) {
+		return nil, nil
+	}
+	entries, err := journal.Decode(plain, 0)
+	if err != nil || !journal.Redact(entries, r.ofTenant(tenant)) {
+		return nil, err
+	}
+	plain, _ = journal.Encode(entries) // they have shrunk, so all fit
+	if !decrypted {
+		return plain, nil
+	}
+	stored, err = keys.Encrypt(plain)
+	if err != nil {
+		return nil, err
+	}
+	return encryption.Mark(stored), nil
+}
+
+func (r *redactor) ofTenant(tenant queend.ID) journal.ErasedUntil {
+	return func(queue, partition string) int64 {
+		return r.queues[state.QueueKey{Tenant: tenant, Name: queue}].erasedUntil(partition)
+	}
+}
+
+// unscrubbed is job.Service.Erased. An erasure whose removal goes on takes all that is there.
+func (svc *Service) unscrubbed(task engine.TaskKind, tenant queend.ID) (journal.ErasedUntil, error) {
+	all, err := svc.erasures(task, svc.Progress().Through, state.Never)
+	for i := range all {
+		all[i].removedAt = cmp.Or(all[i].removedAt, state.Never)
+	}
+	return svc.newRedactor(task, all).ofTenant(tenant), err
 }

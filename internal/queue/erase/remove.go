@@ -34,6 +34,11 @@ func (r removal) run() error {
 		return err
 	}
 	svc := r.svc
+	// The scrub leaves what a child reports to its parent after removedAt.
+	svc.parts.Jobs.EndRuns(engine.TaskOf(r.ctx))
+	if err := svc.engine.Tasks.Context.Err(); err != nil {
+		return err
+	}
 	svc.engine.Locked(func() {
 		rec := svc.engine.Begin()
 		r.x.removedAt = rec.Timestamp
