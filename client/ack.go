@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,11 @@ func (c *Client) Ack(ctx context.Context, ack Ack) (Acked, error) {
 	return results[0], err
 }
 
+type ackBody struct {
+	Group string `json:"consumerGroup,omitempty"`
+	Acks  []Ack  `json:"acknowledgments"`
+}
+
 // AckBatch sends acks of one group and returns one result for each. If the broker rejects
 // some, it still carries out the others, and AckBatch returns all results together with
 // an error for the first rejection, which matches [ErrAckRejected]. If some acks need offloaded
@@ -46,16 +52,14 @@ func (c *Client) AckBatch(ctx context.Context, acks []Ack) ([]Acked, error) {
 	// The broker recognizes a repeated completion (R27, R34). A repeated nack is rejected
 	// although the first took effect, or is charged twice if it has no lease.
 	repeatable := true
-	for _, ack := range acks {
-		if ack.Group != acks[0].Group {
+	body := &ackBody{acks[0].Group, slices.Clone(acks)}
+	for i, ack := range acks {
+		body.Acks[i].Group = "" // the broker would read it again for each
+		if ack.Group != body.Group {
 			return nil, errors.New("the acks of one batch must have the same group")
 		}
 		repeatable = repeatable && ack.LeaseID != "" && cmp.Or(ack.Status, AckCompleted) == AckCompleted
 	}
-	body := struct {
-		Group string `json:"consumerGroup,omitempty"`
-		Acks  []Ack  `json:"acknowledgments"`
-	}{acks[0].Group, acks}
 	var out []Acked
 	if err := c.exchange(ctx, repeatable, http.MethodPost, api("ack", "batch"), body, &out); err != nil {
 		return nil, err

@@ -22,8 +22,6 @@ import (
 	"strings"
 	"time"
 	"unicode"
-
-	"queend/api/wire"
 )
 
 // Client calls one broker. It is safe for concurrent use.
@@ -348,16 +346,6 @@ func parseError(resp *http.Response, body []byte) *Error {
 		e.Text += ": the token needs the role " + strings.Join(said.RequiredRoles, " or ")
 	}
 	return e
-}
-
-// encode marshals v without escaping HTML characters. A body that is JSON already keeps its white space.
-func encode(v any) ([]byte, error) {
-	if raw, ok := v.(json.RawMessage); ok && json.Valid(raw) {
-		return raw, nil
-	}
-	var buf bytes.Buffer
-	err := wire.Encode(&buf, v)
-	return buf.Bytes(), err
 }
 
 // Path joins segments into a URL path. Each is escaped separately, because names may

@@ -87,6 +87,10 @@ func (c *Client) headersOf(name string, given map[string]string) (map[string]str
 	return headers, nil
 }
 
+type pushBody struct {
+	Items []Item `json:"items"`
+}
+
 // Push stores messages and returns one result for each. An item can have the status
 // "failed" although the error is nil.
 //
@@ -108,7 +112,7 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 			}
 		}
 	}
-	pushed, err := post[[]Pushed](ctx, c, true, api("push"), map[string]any{"items": items})
+	pushed, err := post[[]Pushed](ctx, c, true, api("push"), &pushBody{items})
 	if err == nil && len(pushed) != len(items) {
 		return nil, fmt.Errorf("the broker returned %d results for %d items", len(pushed), len(items))
 	}
