@@ -164,7 +164,7 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 	return reply.body, err
 }
 
-// response is a successful response.
+// response is a response that has been read.
 type response struct {
 	header http.Header
 	body   []byte
@@ -245,33 +245,37 @@ func post[T any](ctx context.Context, c *Client, repeatable bool, path string, b
 	return out, err
 }
 
-// once makes one attempt. wait is the delay after which the broker asks for a retry, or
-// 0 if it does not.
-func (c *Client) once(req *http.Request, path string, way sending) (reply response, wait time.Duration, err error) {
-	resp, err := c.do(req, way)
+// plain makes a plain request, and reads its response.
+func (c *Client) plain(req *http.Request, sendOnce bool) (response, error) {
+	resp, err := c.do(req, sendOnce)
 	if err != nil {
-		return response{}, 0, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if resp.StatusCode < 300 {
-		if err != nil {
-			return response{}, 0, err
-		}
-		reply = response{resp.Header, text, resp.StatusCode}
-		if err := reply.checkOrigin(req.Method, path); err != nil {
-			return response{}, 0, err
-		}
-		return reply, 0, nil
+	if resp.StatusCode >= 300 {
+		err = nil // the status counts even when its body was cut off
 	}
-	failure := parseError(resp, text) // the status counts even when its body was cut off
+	return response{resp.Header, text, resp.StatusCode}, err
+}
+
+// outcome returns the error of an attempt that has ended with r, or with unanswered. wait is the delay after which
+// the broker asks for a retry, or 0 if it does not.
+func (r response) outcome(method, path string, unanswered error) (wait time.Duration, err error) {
+	if unanswered != nil {
+		return 0, unanswered
+	}
+	if r.status < 300 {
+		return 0, r.checkOrigin(method, path)
+	}
+	failure := parseError(r)
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
 	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" ||
 		failure.Code == codeStorageUnavailable || strings.HasSuffix(failure.Reason, "no_leader") {
-		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
+		seconds, _ := strconv.Atoi(r.header.Get("Retry-After"))
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}
-	return response{}, wait, failure
+	return wait, failure
 }
 
 func (c *Client) request(ctx context.Context, base, method, path string, body []byte) (*http.Request, error) {
@@ -306,14 +310,14 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 	if err != nil {
 		return err
 	}
-	resp, err := c.do(req, sending{})
+	resp, err := c.do(req, false)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
 		text, err := io.ReadAll(resp.Body)
-		return errors.Join(parseError(resp, text), err)
+		return errors.Join(parseError(response{resp.Header, text, resp.StatusCode}), err)
 	}
 	if err := take(resp.Body); err != nil {
 		return err
@@ -326,13 +330,13 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 
 // parseError decodes the body of an error response. That of a foreign one counts too, because a tool may be talking to
 // a Queen server.
-func parseError(resp *http.Response, body []byte) *Error {
-	e := &Error{Status: resp.StatusCode, Foreign: resp.Header.Get("X-Queen-Code") == ""}
+func parseError(r response) *Error {
+	e := &Error{Status: r.status, Foreign: r.header.Get("X-Queen-Code") == ""}
 	var said struct {
 		Error, Code, Reason, Detail, Hint string
 		RequiredRoles                     []string
 	}
-	if err := json.Unmarshal(body, &said); err == nil {
+	if err := json.Unmarshal(r.body, &said); err == nil {
 		e.Text, e.Code = said.Error, said.Code
 	}
 	if said.Detail != "" && said.Code == "" { // the shape of the key-value, lock and timer routes

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,43 +33,44 @@ type multiplexer struct {
 	nextOpen  time.Time
 }
 
-// muxAttempt is the transport of one attempt. It makes a plain request while no multiplexed connection takes its call,
-// so it never waits for one.
-type muxAttempt struct {
-	client  *Client
-	address int64
-	path    string // with the query, and without the prefix of the address
-	body    []byte
-
-	upgrader *http.Transport
-	plain    http.RoundTripper
+// multiplexed makes a call over the multiplexed connection to an address. It returns neither a response nor an error
+// if a plain request is needed, so it never waits for a connection.
+func (c *Client) multiplexed(ctx context.Context, address int64, method, path string, body []byte) (response, error) {
+	stock, isStock := c.transport().(*http.Transport)
+	mayUpgrade := isStock && c.http.Jar == nil && stock.ResponseHeaderTimeout == 0
+	if !mayUpgrade || len(body) > maxCallBody || !isCall(method, path) {
+		return response{}, nil
+	}
+	conn := c.connection(address, stock)
+	if conn == nil {
+		return response{}, nil
+	}
+	if c.http.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.http.Timeout)
+		defer cancel()
+	}
+	reply, err := conn.call(ctx, method, path, body)
+	if err != nil { // as http.Client reports it
+		op := method[:1] + strings.ToLower(method[1:])
+		return response{}, &url.Error{Op: op, URL: c.urls.redacted[address] + path, Err: err}
+	}
+	if reply.header.Get("X-Queen-Code") == "not_multiplexed" {
+		return response{}, nil
+	}
+	c.warn(reply.header)
+	return reply, nil
 }
 
-func (a *muxAttempt) RoundTrip(req *http.Request) (*http.Response, error) {
-	isRedirect := req.Response != nil
-	if isRedirect || len(a.body) > maxCallBody || !isCallTarget(a.path) {
-		return a.plain.RoundTrip(req)
-	}
-	if conn := a.connection(); conn != nil {
-		resp, err := conn.call(req.Context(), req.Method, a.path, a.body)
-		if err != nil {
-			return nil, err
-		}
-		if resp != nil && resp.Header.Get("X-Queen-Code") != "not_multiplexed" {
-			return resp, nil
-		}
-	}
-	return a.plain.RoundTrip(req)
-}
-
-func isCallTarget(path string) bool {
+func isCall(method, path string) bool {
 	isInvisible := func(c rune) bool { return c <= ' ' || c > '~' || c == '#' }
-	return strings.HasPrefix(path, "/api/v1/") && len(path) <= maxCallTarget && !strings.ContainsFunc(path, isInvisible)
+	return slices.Contains([]string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete}, method) &&
+		strings.HasPrefix(path, "/api/v1/") && len(path) <= maxCallTarget && !strings.ContainsFunc(path, isInvisible)
 }
 
 // connection returns nil if none is open, and may then begin to open one.
-func (a *muxAttempt) connection() *muxConn {
-	m := &a.client.muxes[a.address]
+func (c *Client) connection(address int64, stock *http.Transport) *muxConn {
+	m := &c.muxes[address]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.conn != nil && !m.conn.retired.Load() {
@@ -77,7 +80,7 @@ func (a *muxAttempt) connection() *muxConn {
 	if m.plain > plainCalls && !m.isOpening && time.Now().After(m.nextOpen) {
 		m.isOpening = true
 		go func() {
-			conn, pause := a.upgrade()
+			conn, pause := c.upgrade(address, stock)
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.conn, m.plain, m.isOpening, m.nextOpen = conn, 0, false, time.Now().Add(pause)
@@ -87,21 +90,21 @@ func (a *muxAttempt) connection() *muxConn {
 }
 
 // upgrade returns nil if it fails. That needs no report, because the plain requests meet the same cause or do the work.
-func (a *muxAttempt) upgrade() (conn *muxConn, pause time.Duration) {
+func (c *Client) upgrade(address int64, stock *http.Transport) (conn *muxConn, pause time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), upgradeTimeout)
 	defer cancel()
-	req, err := a.client.request(ctx, a.client.urls.all[a.address], http.MethodGet, api("mux"), nil)
+	req, err := c.request(ctx, c.urls.all[address], http.MethodGet, api("mux"), nil)
 	if err != nil {
 		return nil, refusedPause
 	}
-	if user := req.URL.User; user != nil && a.client.token == "" { // as http.Client does
+	if user := req.URL.User; user != nil && c.token == "" { // as http.Client does
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 	}
-	req.Header.Set("X-Queen-Audit", strconv.FormatBool(a.client.audit))
+	req.Header.Set("X-Queen-Audit", strconv.FormatBool(c.audit))
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", "queend-mux")
-	upgrader := a.upgrader.Clone() // without HTTP/2, which has no upgrades
+	upgrader := stock.Clone() // without HTTP/2, which has no upgrades
 	upgrader.DisableKeepAlives, upgrader.TLSNextProto, upgrader.Protocols = true, nil, new(http.Protocols)
 	upgrader.Protocols.SetHTTP1(true)
 	if upgrader.TLSClientConfig != nil {

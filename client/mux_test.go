@@ -130,8 +130,19 @@ func TestACancelledPopReturnsTheMessagesOfALateResponse(t *testing.T) {
 	}()
 	resp, err := conn.call(ctx, http.MethodGet, api("pop"), nil)
 	assert.NilError(t, err)
-	assert.Equal(t, resp.ContentLength, int64(2))
-	assert.NilError(t, resp.Body.Close())
+	assert.Equal(t, string(resp.body), "{}")
+}
+
+func TestTheTimeoutOfAnHTTPClientEndsAMultiplexedCall(t *testing.T) {
+	r := newRig(t)
+	c, err := Open(Config{URLs: r.proxied.urls.all, HTTPClient: &http.Client{Timeout: time.Second}})
+	r.ok(err)
+	r.multiplex(c)
+	r.plainPaths()
+	_, err = c.Pop(t.Context(), Pop{Queue: "q", Wait: time.Minute})
+	assert.ErrorIs(t, err, context.DeadlineExceeded)
+	assert.ErrorIs(t, err, ErrOutcomeUnknown)
+	assert.Equal(t, len(r.plainPaths()), 0)
 }
 
 func TestAClientMultiplexesThroughAProxyThatPrefersHTTP2(t *testing.T) {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,7 +42,7 @@ type muxConn struct {
 	err     error
 
 	mu      sync.Mutex
-	open    map[int]chan *http.Response // by id; nil once nobody waits for the response
+	open    map[int]chan *response // by id; nil once nobody waits for the response
 	awaited int
 	lastID  int
 	output  []byte
@@ -52,7 +51,7 @@ type muxConn struct {
 func newMuxConn(socket io.ReadWriteCloser) *muxConn {
 	c := &muxConn{
 		socket: socket, wake: make(chan struct{}, 1), ended: make(chan struct{}),
-		open: map[int]chan *http.Response{},
+		open: map[int]chan *response{},
 	}
 	go c.write()
 	go func() {
@@ -64,15 +63,15 @@ func newMuxConn(socket io.ReadWriteCloser) *muxConn {
 }
 
 // call returns neither a response nor an error if the connection does not take the call.
-func (c *muxConn) call(ctx context.Context, method, target string, body []byte) (*http.Response, error) {
+func (c *muxConn) call(ctx context.Context, method, target string, body []byte) (response, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return response{}, err
 	}
-	answer := make(chan *http.Response, 1)
+	answer := make(chan *response, 1)
 	c.mu.Lock()
 	if c.retired.Load() || len(c.open) == maxOpenCalls || len(c.output) > maxUnsent {
 		c.mu.Unlock()
-		return nil, nil
+		return response{}, nil
 	}
 	c.lastID++
 	id := c.lastID
@@ -85,7 +84,7 @@ func (c *muxConn) call(ctx context.Context, method, target string, body []byte) 
 	var err error
 	select {
 	case resp := <-answer:
-		return resp, nil
+		return *resp, nil
 	case <-c.ended:
 		err = c.err
 	case <-ctx.Done():
@@ -93,7 +92,7 @@ func (c *muxConn) call(ctx context.Context, method, target string, body []byte) 
 		c.cancel(id)
 		if errors.Is(err, context.Canceled) && strings.HasPrefix(target, api("pop")) {
 			if resp := c.awaitClaim(answer); resp != nil {
-				return resp, nil
+				return *resp, nil
 			}
 		}
 		c.giveUp(id, errors.Is(err, context.DeadlineExceeded))
@@ -101,11 +100,11 @@ func (c *muxConn) call(ctx context.Context, method, target string, body []byte) 
 	select {
 	case resp := <-answer:
 		if ctx.Err() == nil || hasClaimed(resp) {
-			return resp, nil
+			return *resp, nil
 		}
 	default:
 	}
-	return nil, err
+	return response{}, err
 }
 
 func (c *muxConn) cancel(id int) {
@@ -116,7 +115,7 @@ func (c *muxConn) cancel(id int) {
 }
 
 // awaitClaim returns the response of a cancelled pop if that has messages.
-func (c *muxConn) awaitClaim(answer <-chan *http.Response) *http.Response {
+func (c *muxConn) awaitClaim(answer <-chan *response) *response {
 	select {
 	case resp := <-answer:
 		if hasClaimed(resp) {
@@ -128,8 +127,8 @@ func (c *muxConn) awaitClaim(answer <-chan *http.Response) *http.Response {
 	return nil
 }
 
-func hasClaimed(resp *http.Response) bool {
-	return resp.StatusCode == http.StatusOK && resp.Header.Get("X-Queen-Empty") == ""
+func hasClaimed(resp *response) bool {
+	return resp.status == http.StatusOK && resp.header.Get("X-Queen-Empty") == ""
 }
 
 // giveUp ends the wait for a call, which stays open until the broker has responded. If it has timed out, the
@@ -228,15 +227,12 @@ func (c *muxConn) read() error {
 			continue
 		}
 		delete(parts, f.id)
-		c.finish(f.id, &http.Response{
-			StatusCode: f.status, Header: f.header, ContentLength: int64(len(body)),
-			Body: io.NopCloser(bytes.NewReader(body)),
-		})
+		c.finish(f.id, &response{f.header, body, f.status})
 	}
 }
 
 // finish ends a call. The id 0 stands for the connection.
-func (c *muxConn) finish(id int, resp *http.Response) {
+func (c *muxConn) finish(id int, resp *response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if answer := c.open[id]; answer != nil {
@@ -265,12 +261,13 @@ func parseFrameHead(line string) (f frameHead, err error) {
 		}
 		return n
 	}
-	f = frameHead{id: number(id, 0, math.MaxInt), length: number(length, 0, maxFrameBody), header: http.Header{}}
+	f = frameHead{id: number(id, 0, math.MaxInt), length: number(length, 0, maxFrameBody)}
 	if status != "+" {
 		f.status = number(status, http.StatusOK, 599)
 	}
 	var pairs [][2]string
 	if err == nil && hasHeaders {
+		f.header = http.Header{}
 		err = json.Unmarshal([]byte(headers), &pairs)
 	}
 	for _, pair := range pairs {

@@ -19,8 +19,9 @@ import (
 
 // addresses holds the base URLs of a broker and remembers which one is in use.
 type addresses struct {
-	all   []string
-	inUse atomic.Int64
+	all      []string
+	redacted []string // without passwords
+	inUse    atomic.Int64
 }
 
 func parseAddresses(bases []string) (*addresses, error) {
@@ -44,6 +45,7 @@ func parseAddresses(bases []string) (*addresses, error) {
 			return nil, errors.New("the URL of the broker must not have a query or a fragment")
 		}
 		a.all = append(a.all, strings.TrimRight(base, "/"))
+		a.redacted = append(a.redacted, strings.TrimRight(u.Redacted(), "/"))
 	}
 	return a, nil
 }
@@ -65,12 +67,16 @@ func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []b
 		if err != nil {
 			return response{}, err
 		}
-		reply, wait, err := c.once(req, path, sending{})
+		reply, err := c.plain(req, false)
+		wait, err := reply.outcome(method, path, err)
 		if neverSent(err) {
 			c.urls.leave(address) // for the next call
 		}
+		if err == nil {
+			return reply, nil
+		}
 		if wait == 0 || attempt == c.attempts || !c.sleep(ctx, wait) {
-			return reply, withEarlierFailure(err, before)
+			return response{}, withEarlierFailure(err, before)
 		}
 		before = err
 	}
@@ -95,18 +101,21 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 	var before error
 	for attempt := 1; ; attempt++ {
 		address := c.urls.inUse.Load()
-		req, err := c.request(ctx, c.urls.all[address], method, path, body)
-		if err != nil {
-			return response{}, err
+		reply, err := c.multiplexed(ctx, address, method, path, body)
+		if reply.status == 0 && err == nil {
+			req, invalid := c.request(ctx, c.urls.all[address], method, path, body)
+			if invalid != nil {
+				return response{}, invalid
+			}
+			reply, err = c.plain(req, !repeatable && method == http.MethodGet)
 		}
-		way := sending{sendOnce: !repeatable && method == http.MethodGet}
-		way.mux = &muxAttempt{client: c, address: address, path: path, body: body}
-		reply, wait, err := c.once(req, path, way)
+		wait, err := reply.outcome(method, path, err)
 		if err == nil {
 			return reply, nil
 		}
 		if errors.Is(err, ErrForbidden) { // a worker makes many kinds of calls, of which a token may allow only some
-			err = fmt.Errorf("%s %s: %w", method, req.URL.Path, err)
+			route, _, _ := strings.Cut(path, "?")
+			err = fmt.Errorf("%s %s: %w", method, route, err)
 		}
 		mismatch := tlsMismatch(err)
 		if ctx.Err() != nil {

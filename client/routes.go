@@ -332,7 +332,7 @@ func (c *Client) Health(ctx context.Context) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	resp, err := c.do(req, sending{})
+	resp, err := c.do(req, false)
 	if err != nil {
 		return Health{}, err
 	}

@@ -26,43 +26,30 @@ var sharedTransport = sync.OnceValue(func() *http.Transport {
 	return t
 })
 
-// defaultTransport respects a program that has replaced http.DefaultTransport, for example to trace or to mock it.
-func defaultTransport() http.RoundTripper {
-	if http.DefaultTransport != stockTransport {
+// transport respects a program that has replaced http.DefaultTransport, for example to trace or to mock it.
+func (c *Client) transport() http.RoundTripper {
+	switch {
+	case c.http.Transport != nil:
+		return c.http.Transport
+	case http.DefaultTransport != stockTransport:
 		return http.DefaultTransport
 	}
 	return sharedTransport()
 }
 
-// sending says how an attempt is sent.
-type sending struct {
-	sendOnce bool        // net/http must not resend a GET on its own
-	mux      *muxAttempt // nil if it must be a plain request
-}
-
-// do sends every request of the client, and passes on the warnings of its response. A redirect that
-// is not followed is an [Error].
-func (c *Client) do(req *http.Request, way sending) (*http.Response, error) {
+// do sends every plain request of the client, and passes on the warnings of its response. A redirect that
+// is not followed is an [Error]. With sendOnce, net/http does not resend a GET on its own.
+func (c *Client) do(req *http.Request, sendOnce bool) (*http.Response, error) {
 	caller := *c.http // a copy, because the application may use its client for other requests
-	caller.CheckRedirect = c.checkRedirect
-	if caller.Transport == nil {
-		caller.Transport = defaultTransport()
-	}
-	stock, isStock := caller.Transport.(*http.Transport)
-	if way.sendOnce {
+	caller.CheckRedirect, caller.Transport = c.checkRedirect, c.transport()
+	if sendOnce {
 		caller.Transport = noResend{caller.Transport}
-	}
-	if isStock && way.mux != nil && caller.Jar == nil && stock.ResponseHeaderTimeout == 0 {
-		way.mux.upgrader, way.mux.plain = stock, caller.Transport
-		caller.Transport = way.mux
 	}
 	resp, err := caller.Do(req)
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range resp.Header.Values("X-Queen-Warning") {
-		c.onWarning(warning)
-	}
+	c.warn(resp.Header)
 	if resp.StatusCode/100 != 3 {
 		return resp, nil
 	}
@@ -75,6 +62,12 @@ func (c *Client) do(req *http.Request, way sending) (*http.Response, error) {
 	text := fmt.Sprintf("the %s request was redirected to %s and not sent there; use the broker's new URL",
 		req.Method, target.Redacted())
 	return nil, &Error{Status: resp.StatusCode, Text: text, Foreign: true}
+}
+
+func (c *Client) warn(header http.Header) {
+	for _, warning := range header.Values("X-Queen-Warning") {
+		c.onWarning(warning)
+	}
 }
 
 // logEachOnce returns the default of Config.OnWarning. It starts afresh after many different texts.
