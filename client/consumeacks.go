@@ -79,7 +79,7 @@ func (s *ackSender) collect(first readyAcks) []readyAcks {
 func (c *Client) sendTogether(ctx context.Context, runs []readyAcks) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	var all []Ack
+	all := make([]Ack, 0, len(runs))
 	for _, run := range runs {
 		all = append(all, run.acks...)
 	}

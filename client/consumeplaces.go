@@ -97,6 +97,7 @@ func (p *poller) start(ctx context.Context, claimed Claimed, taken int) {
 		}
 		p.running.Go(func() {
 			defer p.places.give(1)
+			growStack(0)
 			run.do(ctx)
 		})
 	}

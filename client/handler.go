@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -43,14 +44,19 @@ type inHand struct {
 	// These derive from the contexts of the run, so that a cancel ends no other handler.
 	leased, working   context.Context
 	endLease, endWork context.CancelCauseFunc
+	deriveLeased      sync.Once // few handlers need leased
 }
 
 // take prepares the call of the handler for m.
 func (r *run) take(m Message, earlier []Ack, later []Message) *inHand {
 	hand := &inHand{run: r, message: m, earlier: earlier, later: later}
-	hand.leased, hand.endLease = context.WithCancelCause(r.leased)
 	hand.working, hand.endWork = context.WithCancelCause(r.working)
 	return hand
+}
+
+func (hand *inHand) leaseContext() context.Context {
+	hand.deriveLeased.Do(func() { hand.leased, hand.endLease = context.WithCancelCause(hand.run.leased) })
+	return hand.leased
 }
 
 // ref names the job for the requests that carry its lease, from which the broker knows the group.
@@ -117,7 +123,7 @@ func (hand *inHand) invoke(handle Handler, done chan<- error) {
 	}
 }
 
-// growStack gives a new goroutine the stack that decoding a payload needs. Growing it in the middle of that copies many
+// growStack gives a new goroutine the stack that a run or a handler needs. Growing it in the middle of that copies many
 // frames, which takes a fifth of the CPU time of a worker with short jobs.
 //
 //go:noinline
@@ -154,6 +160,7 @@ func (hand *inHand) cancel() {
 }
 
 func (hand *inHand) stop(cause error) {
+	hand.leaseContext() // sets endLease
 	hand.endWork(cause)
 	hand.endLease(cause)
 }
@@ -166,7 +173,7 @@ type inHandKey struct{}
 // other context unchanged.
 func LeaseContext(ctx context.Context) context.Context {
 	if hand, ok := ctx.Value(inHandKey{}).(*inHand); ok {
-		return withValues{hand.leased, context.WithoutCancel(ctx)}
+		return withValues{hand.leaseContext(), context.WithoutCancel(ctx)}
 	}
 	return ctx
 }

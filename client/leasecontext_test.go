@@ -10,7 +10,8 @@ import (
 func TestLeaseContextKeepsValuesAndEndsOnlyWithTheLease(t *testing.T) {
 	type spanKey struct{}
 	leased, lose := context.WithCancelCause(t.Context())
-	handling, shutDown := context.WithCancel(context.WithValue(t.Context(), inHandKey{}, &inHand{leased: leased}))
+	hand := &inHand{run: &run{leased: leased}}
+	handling, shutDown := context.WithCancel(context.WithValue(t.Context(), inHandKey{}, hand))
 	ctx := LeaseContext(context.WithValue(handling, spanKey{}, "span"))
 	shutDown()
 	assert.NilError(t, ctx.Err())

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"queend/api/jsonscan"
 	"queend/api/wire"
 )
 
@@ -215,12 +216,19 @@ type Message struct {
 func (m Message) JobID() string { return cmp.Or(m.OriginalTransactionID, m.TransactionID) }
 
 // Name returns the name of the [Task] that m is a job of, or "" if it has none.
-func (m Message) Name() string {
-	var headers map[string]string
-	if len(m.Headers) == 0 || json.Unmarshal(m.Headers, &headers) != nil {
+func (m Message) Name() (name string) {
+	s, err := jsonscan.New(m.Headers)
+	if err != nil || s.Kind() != jsonscan.Object {
 		return ""
 	}
-	return headers[nameHeader]
+	_ = s.Object(func(key []byte) error { //nolint:errcheck // the broker has checked the headers
+		v, err := s.Value()
+		if err == nil && string(key) == nameHeader {
+			name, err = v.String()
+		}
+		return err
+	})
+	return name
 }
 
 // Messages lists the newest messages of a queue, newest first. partition and

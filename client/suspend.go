@@ -71,7 +71,7 @@ func (b *branch) refusal() error {
 
 // prepare checks that the branch may take a step, and reads the journal if that is the first.
 func (b *branch) prepare(ctx context.Context) error {
-	if err := cmp.Or(b.refusal(), context.Cause(ctx), context.Cause(b.hand.leased)); err != nil {
+	if err := cmp.Or(b.refusal(), context.Cause(ctx), context.Cause(b.hand.leaseContext())); err != nil {
 		return err
 	}
 	switch {
