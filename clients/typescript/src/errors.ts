@@ -157,7 +157,7 @@ export interface ChildOutcome {
   state: JobState;
   result?: unknown;
   error?: string;
-  /** The journal had no room for its result or error. */
+  /** Its result or error was erased, or the journal had no room for it. */
   omitted: boolean;
 }
 
