@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,7 +89,31 @@ func (e *Engine) TakeOver(rec *state.Record, q *state.Queue, name string, select
 		rec.Add(&state.GroupGone{ID: kept.ID})
 	}
 	rec.Add(&state.GroupRenamed{ID: g.ID, Name: name})
+	if q.Flows[name] != nil { // otherwise the event moves the policy, with its tokens
+		inheritFlow(rec, q, name)
+	}
 	return g, nil
+}
+
+// inheritFlow adds the events that move the flow policy of the default group to its heir, because no worker would
+// obey it any more. A policy or an override that the heir has already stays, and so does the longer of two pauses.
+func inheritFlow(rec *state.Record, q *state.Queue, heir string) {
+	from, own, to := q.Flows[state.QueueMode], q.Flows[heir], state.FlowRef{Queue: q.ID, Group: heir}
+	if from == nil || heir == state.QueueMode {
+		return
+	}
+	if own == nil {
+		rec.Add(&state.FlowSet{FlowRef: to, Policy: *from.Policy})
+	}
+	for _, key := range from.KeysFrom("", from.KeyCount()) {
+		k := from.Key(key)
+		if own != nil {
+			k.Override = cmp.Or(own.Key(key).Override, k.Override)
+			k.PausedUntil = max(own.Key(key).PausedUntil, k.PausedUntil)
+		}
+		rec.Add(&state.FlowKeySet{FlowRef: to, Key: key, FlowKey: k})
+	}
+	rec.Add(&state.FlowGone{FlowRef: from.Ref()})
 }
 
 func (e *Engine) obstacleToTakeOver(g *state.Group, selective bool) string {
@@ -134,6 +159,7 @@ func (e *Engine) DeclareGroup(rec *state.Record, q *state.Queue, name string, se
 func (e *Engine) NoteFirstGroup(rec *state.Record, g *state.Group) {
 	if HasWorkerGroups(g.Queue) && e.mayInherit(g) {
 		rec.Add(&state.ReadersSet{ID: g.ID, Readers: state.Readers{Unnamed: true}})
+		inheritFlow(rec, g.Queue, g.Name)
 	}
 }
 
@@ -150,6 +176,9 @@ func (e *Engine) NoteReader(g *state.Group, isWorker bool, now int64) {
 	if readers != g.Readers && e.IsUpgraded() {
 		rec := e.Begin()
 		rec.Add(&state.ReadersSet{ID: g.ID, Readers: readers})
+		if readers.Unnamed && !g.Readers.Unnamed {
+			inheritFlow(rec, g.Queue, g.Name)
+		}
 		e.Commit(rec)
 	}
 }
