@@ -197,9 +197,11 @@ func (r *jobRun) setPause(g *jobGroup, paused bool) {
 	r.log("pause %s: %t", g.name, paused)
 	var err error
 	if paused {
-		_, err = r.h.b.Admin.Pause(r.h.ctx, state.DefaultTenant, jobQueue, g.name, 0)
+		target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: jobQueue, Group: g.name}
+		_, err = r.h.b.Admin.Pause(r.h.ctx, target, 0)
 	} else {
-		_, err = r.h.b.Admin.Resume(r.h.ctx, state.DefaultTenant, jobQueue, g.name)
+		target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: jobQueue, Group: g.name}
+		_, err = r.h.b.Admin.Resume(r.h.ctx, target)
 	}
 	r.must(err)
 	g.paused = paused

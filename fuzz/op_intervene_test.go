@@ -35,9 +35,11 @@ type pauseOp struct {
 
 func (o pauseOp) run(h *harness) (err error) {
 	if o.Seconds < 0 {
-		_, err = h.b.Admin.Resume(h.ctx, state.DefaultTenant, o.Queue, o.Group)
+		target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: o.Queue, Group: o.Group}
+		_, err = h.b.Admin.Resume(h.ctx, target)
 	} else {
-		_, err = h.b.Admin.Pause(h.ctx, state.DefaultTenant, o.Queue, o.Group, o.Seconds)
+		target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: o.Queue, Group: o.Group}
+		_, err = h.b.Admin.Pause(h.ctx, target, o.Seconds)
 	}
 	g := h.m.group(o.Queue, o.Group)
 	if g == nil {

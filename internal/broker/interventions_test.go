@@ -13,13 +13,15 @@ import (
 
 func (r *rig) pause(queue, group string, seconds int64) {
 	r.Helper()
-	_, err := r.b.Admin.Pause(r.Context(), state.DefaultTenant, queue, group, seconds)
+	target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: queue, Group: group}
+	_, err := r.b.Admin.Pause(r.Context(), target, seconds)
 	r.must(err)
 }
 
 func (r *rig) resume(queue, group string) {
 	r.Helper()
-	_, err := r.b.Admin.Resume(r.Context(), state.DefaultTenant, queue, group)
+	target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: queue, Group: group}
+	_, err := r.b.Admin.Resume(r.Context(), target)
 	r.must(err)
 }
 

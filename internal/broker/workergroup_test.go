@@ -107,7 +107,7 @@ func TestTheFirstNamedGroupGetsAllOfTheDefaultGroupJ12(t *testing.T) {
 			r.cancel(state.QueueMode, "delayed")
 			r.setFlow(state.FlowPolicy{Concurrency: 2})
 			r.overrideKey("key", state.KeyLimits{Weight: 3})
-			_, err = r.b.Admin.Pause(r.Context(), state.DefaultTenant, "q", "", 0)
+			_, err = r.b.Admin.Pause(r.Context(), admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q"}, 0)
 			r.must(err)
 			ofMailer := func(q *deadletter.DeadLetterQuery) { q.Group = "mailer" }
 			assert.Equal(t, r.page(ofMailer).Total, 0)
@@ -135,7 +135,8 @@ func TestTheFirstNamedGroupGetsAllOfTheDefaultGroupJ12(t *testing.T) {
 				}
 			})
 			assert.DeepEqual(t, flows, []string{"mailer", "key"})
-			wasPaused, err := r.b.Admin.Resume(r.Context(), state.DefaultTenant, "q", "mailer")
+			target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "mailer"}
+			wasPaused, err := r.b.Admin.Resume(r.Context(), target)
 			r.must(err)
 			assert.Assert(t, wasPaused)
 
@@ -324,7 +325,8 @@ func TestADefaultGroupOfFormat6IsTakenOverOnlyAfterAWorkerHasReadItJ12(t *testin
 	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, Group: "mailer", Mode: "all", AsWorker: true}
 	_, err := r.popEitherWay(req)
 	assert.ErrorContains(t, err, "its readers are unknown")
-	_, err = r.b.Admin.Pause(r.Context(), state.DefaultTenant, queue, "", 0) // so that the pops move no job
+	target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: queue}
+	_, err = r.b.Admin.Pause(r.Context(), target, 0) // so that the pops move no job
 	r.must(err)
 	for _, req.Group = range []string{"", "mailer"} {
 		_, err = r.popEitherWay(req)

@@ -42,6 +42,11 @@ func JobSettings(queue string) []state.Setting {
 // EnsureJobQueue creates a queue with the preset for jobs, unless it exists (P10). It commits a record of its own, so
 // the caller holds the lock and has not begun one.
 func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
+	return e.EnsureQueue(tenant, name, true)
+}
+
+// EnsureQueue is EnsureJobQueue with a choice between the preset for jobs and the implicit options.
+func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool) error {
 	if e.State.Queue(tenant, name) != nil {
 		return nil
 	}
@@ -50,9 +55,11 @@ func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
 	}
 	rec := e.Begin()
 	ev := e.AddQueue(rec, tenant, name)
-	for _, s := range JobSettings(name) {
-		if err := ev.Set(&s); err != nil {
-			return err
+	if jobs {
+		for _, s := range JobSettings(name) {
+			if err := ev.Set(&s); err != nil {
+				return err
+			}
 		}
 	}
 	rec.Add(ev)

@@ -31,8 +31,11 @@ func HasWorkerGroups(q *state.Queue) bool {
 	return q.Options.Parallel || q.Heir != nil
 }
 
-// UnnamedGroup returns the name of the group that a worker without one reads on a queue with HasWorkerGroups.
+// UnnamedGroup returns the name of the group that a worker without one reads on a queue, which may be nil.
 func (e *Engine) UnnamedGroup(q *state.Queue) (string, error) {
+	if !HasWorkerGroups(q) {
+		return state.QueueMode, nil
+	}
 	var only *state.Group
 	count := 0
 	for g := range q.ActiveGroups {

@@ -21,9 +21,9 @@ func (r *rig) intervene(ctx context.Context, c *call) (err error) {
 	tenant := state.DefaultTenant
 	switch {
 	case c.Op == "pause" && c.On:
-		_, err = r.b.Admin.Pause(ctx, tenant, c.Queue, c.Group, 0)
+		_, err = r.b.Admin.Pause(ctx, admin.FlowTarget{Tenant: tenant, Queue: c.Queue, Group: c.Group}, 0)
 	case c.Op == "pause":
-		_, err = r.b.Admin.Resume(ctx, tenant, c.Queue, c.Group)
+		_, err = r.b.Admin.Resume(ctx, admin.FlowTarget{Tenant: tenant, Queue: c.Queue, Group: c.Group})
 	case c.Op == "skip":
 		a := c.Acks[0]
 		_, err = r.b.Admin.Skip(ctx, admin.SkipRequest{
@@ -60,7 +60,8 @@ func (c *checker) checkInterventions() {
 	if s := c.stored[partitionKey{retainedQueue, "p"}]; c.purged > 0 && s.start < c.purged {
 		c.fail("%s begins at %d and was purged up to %d", retainedQueue, s.start, c.purged)
 	}
-	paused, err := c.r.b.Admin.Resume(context.Background(), state.DefaultTenant, pausedQueue, "g")
+	target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: pausedQueue, Group: "g"}
+	paused, err := c.r.b.Admin.Resume(context.Background(), target)
 	if refusal := (*engine.Refusal)(nil); err != nil && (!errors.As(err, &refusal) || refusal.Code != engine.CodeNotFound) {
 		c.fail("resume: %v", err)
 	}

@@ -13,11 +13,32 @@ import (
 
 const flowPath = "/api/v1/consumer-groups/:group/queues/:queue/flow"
 
+// These are the parameters of the routes that the clients call for their workers (J12).
+const (
+	workerParams   httpx.Params = "asWorker:boolean"
+	creatingParams              = workerParams + " preset"
+)
+
+// forWorkers makes a handler refuse bad values of those parameters.
+func forWorkers(h httpx.Handler) httpx.Handler {
+	serve := h.Serve
+	h.Serve = func(r *httpx.Request) {
+		flowTarget(r) // reading a parameter checks it
+		if err := r.Query.Err(); err != nil {
+			r.Refuse(err, "flow")
+			return
+		}
+		serve(r)
+	}
+	return h
+}
+
 func flowTarget(r *httpx.Request) admin.FlowTarget {
 	at := admin.FlowTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), If: conditionOf(r)}
 	if r.Route.Method == "GET" {
 		at.If.Holds = nil // the tag leaves out the counts, so a cache must not rely on it
 	}
+	at.AsWorker, at.Jobs, at.Chosen = r.Query.Bool("asWorker", false), r.Query.AsksForJobs(), &r.AuditGroup
 	return at
 }
 
@@ -78,8 +99,8 @@ func showFlow(s admin.FlowStatus) *flowStatus {
 	return out
 }
 
-var _ = Routes.Add("PUT "+flowPath, httpx.ReadWrite, httpx.ByPath, httpx.AnswerBody("flow", setFlow), httpx.Strict,
-	httpx.Audit{Action: "flow.set", Details: "keySeparator concurrency"})
+var _ = Routes.Add("PUT "+flowPath, httpx.ReadWrite, httpx.ByPath, forWorkers(httpx.AnswerBody("flow", setFlow)),
+	httpx.Strict, creatingParams, httpx.Audit{Action: "flow.set", Details: "keySeparator concurrency"})
 
 func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStatus, error) {
 	at := flowTarget(r)
@@ -93,13 +114,15 @@ func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStat
 	if out.Rate.Messages > 0 {
 		r.AuditDetails["rate"] = out.Rate
 	}
-	if !status.Registered {
+	precedesWorkers := at.AsWorker && !status.HasGroups
+	if !status.Registered && !precedesWorkers {
 		out.Warnings = []string{fmt.Sprintf("group %q does not exist on this queue yet; the policy applies from its first pop", at.Group)}
 	}
 	return out, nil
 }
 
-var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlow), httpx.Strict)
+var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, forWorkers(httpx.Answer("flow", getFlow)),
+	httpx.Strict, workerParams)
 
 func getFlow(ctx context.Context, r *httpx.Request) (*flowStatus, error) {
 	at := flowTarget(r)
@@ -205,8 +228,8 @@ func showChangedKey(r *httpx.Request, key *admin.FlowKey, err error) *flowKey {
 
 var overrideAudit = httpx.Audit{Action: "flow.override"}
 
-var _ = Routes.Add("PUT "+flowKeyPath, httpx.ReadWrite, httpx.ByPath, httpx.AnswerBody("flow", overrideKey),
-	httpx.Strict, overrideAudit)
+var _ = Routes.Add("PUT "+flowKeyPath, httpx.ReadWrite, httpx.ByPath,
+	forWorkers(httpx.AnswerBody("flow", overrideKey)), httpx.Strict, workerParams, overrideAudit)
 
 func overrideKey(ctx context.Context, r *httpx.Request, body *keyOverride) (*flowKey, error) {
 	limits, err := body.limits()
@@ -226,8 +249,9 @@ func removeOverride(ctx context.Context, r *httpx.Request) (*flowKey, error) {
 	return overrideKey(ctx, r, &keyOverride{})
 }
 
-var _ = Routes.Add("POST "+flowKeyPath+"/pause", httpx.ReadWrite, httpx.ByPath, httpx.AnswerBody("flow", pauseKey),
-	httpx.Strict|httpx.OptionalBody, httpx.Audit{Action: "flow.pause", Details: "seconds until"})
+var _ = Routes.Add("POST "+flowKeyPath+"/pause", httpx.ReadWrite, httpx.ByPath,
+	forWorkers(httpx.AnswerBody("flow", pauseKey)), httpx.Strict|httpx.OptionalBody, workerParams,
+	httpx.Audit{Action: "flow.pause", Details: "seconds until"})
 
 // maxRoutinePause is the longest pause, in seconds, that is audited only if an operator asks for it. Workers pause
 // a key whenever they are told to slow down (FL31), and those entries would push all others out of the trail.
@@ -242,8 +266,8 @@ func pauseKey(ctx context.Context, r *httpx.Request, body *pauseRequest) (*flowK
 	return out, err
 }
 
-var _ = Routes.Add("POST "+flowKeyPath+"/resume", httpx.ReadWrite, httpx.ByPath, httpx.Answer("flow", resumeKey),
-	httpx.Strict, httpx.Audit{Action: "flow.resume"})
+var _ = Routes.Add("POST "+flowKeyPath+"/resume", httpx.ReadWrite, httpx.ByPath,
+	forWorkers(httpx.Answer("flow", resumeKey)), httpx.Strict, workerParams, httpx.Audit{Action: "flow.resume"})
 
 func resumeKey(ctx context.Context, r *httpx.Request) (*flowKey, error) {
 	key, err := r.Broker.Admin.ResumeKey(ctx, flowTarget(r), r.Param("key"))

@@ -22,27 +22,27 @@ func (s *pauseSeconds) Decode(f httpx.Field) error {
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/pause", httpx.ReadWrite, httpx.ByPath,
-	httpx.AnswerBody("pause", pauseGroup), httpx.Strict|httpx.OptionalBody,
+	forWorkers(httpx.AnswerBody("pause", pauseGroup)), httpx.Strict|httpx.OptionalBody, creatingParams,
 	httpx.Audit{Action: "group.pause", Details: "seconds until"})
 
 func pauseGroup(ctx context.Context, r *httpx.Request, body *pauseRequest) (*wire.GroupPaused, error) {
-	group, queue := groupParam(r), r.Param("queue")
-	until, err := r.Broker.Admin.Pause(ctx, r.Tenant, queue, group, int64(body.Seconds))
+	at := flowTarget(r)
+	until, err := r.Broker.Admin.Pause(ctx, at, int64(body.Seconds))
 	return &wire.GroupPaused{
-		Success: true, Group: group, Queue: queue, Paused: true,
+		Success: true, Group: *at.Chosen, Queue: at.Queue, Paused: true,
 		Until: (*wire.Instant)(httpx.WallOrNil(r.Clock(), until)),
 	}, err
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/resume", httpx.ReadWrite, httpx.ByPath,
-	httpx.Answer("resume", resumeGroup), httpx.Strict, httpx.Audit{Action: "group.resume"})
+	forWorkers(httpx.Answer("resume", resumeGroup)), httpx.Strict, workerParams, httpx.Audit{Action: "group.resume"})
 
 func resumeGroup(ctx context.Context, r *httpx.Request) (*wire.GroupPaused, error) {
-	group, queue := groupParam(r), r.Param("queue")
-	wasPaused, err := r.Broker.Admin.Resume(ctx, r.Tenant, queue, group)
+	at := flowTarget(r)
+	wasPaused, err := r.Broker.Admin.Resume(ctx, at)
 	if err != nil {
 		return nil, err
 	}
 	r.Unchanged = !wasPaused
-	return &wire.GroupPaused{Success: true, Group: group, Queue: queue}, nil
+	return &wire.GroupPaused{Success: true, Group: *at.Chosen, Queue: at.Queue}, nil
 }

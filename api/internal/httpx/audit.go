@@ -64,6 +64,9 @@ func (r *Request) serveAudited(handler func(*Request)) {
 	if r.MustWait { // its repeat makes the entry
 		return
 	}
+	if r.AuditGroup != "" {
+		entry.Group = new(r.AuditGroup)
+	}
 	entry.Uncertain = r.failedOpenly()
 	if r.Unchanged || r.Ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && !entry.Uncertain || !r.describeChange(&entry) {
 		return

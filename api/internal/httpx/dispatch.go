@@ -304,4 +304,5 @@ func (r *Request) resetResponse() {
 	r.Memory.Release()
 	r.Ctx.Response.Header.SetNoDefaultContentType(true)
 	r.Code, r.Unchanged, r.AuditDetails, r.Query.bad, r.notices, r.prioritiesOf = "", false, nil, nil, nil, ""
+	r.AuditGroup = ""
 }

@@ -11,6 +11,7 @@ import (
 
 	"queend/internal/inspect"
 	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -86,6 +87,15 @@ func (q *Query) Reject(name, reason string) {
 	if q.bad == nil {
 		q.bad = Invalid(fmt.Sprintf("query parameter %s: %s", name, reason))
 	}
+}
+
+// AsksForJobs reads the parameter preset, which makes a new queue a job queue.
+func (q *Query) AsksForJobs() bool {
+	preset := q.Text("preset", "")
+	if preset != "" && preset != state.PresetJobs {
+		q.Reject("preset", "it "+NotAPreset)
+	}
+	return preset != ""
 }
 
 // Optional returns a string parameter, or nil if it is absent; "" is a valid queue name.

@@ -34,6 +34,7 @@ type Request struct {
 	// A handler of an audited route may set these.
 	Unchanged    bool           // the request changed nothing that the audit trail records
 	AuditDetails map[string]any // more details than Audit.Details can name
+	AuditGroup   string         // the group that the broker has chosen for the one in the path
 
 	Decoded any // the body, if a route of the Dialect has decoded it for its Traits and its attempts
 

@@ -13,11 +13,16 @@ import (
 	"queend/internal/state"
 )
 
-// FlowTarget names the flow policy of a group on a queue.
+// FlowTarget names a group on a queue, for a request about its flow policy or its pause.
 type FlowTarget struct {
 	Tenant       queend.ID
 	Queue, Group string
 	If           *Condition // about the policy, or about the override in a request for one key
+
+	// AsWorker makes the default group stand for the one that a worker without a group joins (J12). SetFlow and Pause
+	// then create a missing queue, which is a job queue if Jobs is set.
+	AsWorker, Jobs bool
+	Chosen         *string // receives the name of the group, unless it is nil
 }
 
 // FlowStatus is a flow policy with its use at one moment.
@@ -26,6 +31,7 @@ type FlowStatus struct {
 	Leased     int               // the jobs and ordered partitions with a live lease
 	Tokens     int               // in the group's bucket, if the policy has a rate
 	Registered bool              // the group exists on the queue
+	HasGroups  bool              // the queue has an active group
 	Unchanged  bool              // SetFlow has found this policy in place
 }
 
@@ -44,7 +50,7 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 		return FlowStatus{}, err
 	}
 	var status FlowStatus
-	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+	err = svc.withNewQueue(ctx, at, func(q *state.Queue, group string) error {
 		changed := at.If.checkFlow(q, group, svc.delivery.Started)
 		if err := cmp.Or(changed, svc.engine.Memory.CheckNewFlow(q, group)); err != nil {
 			return err
@@ -126,7 +132,7 @@ func (svc *Service) FlowGroups(ctx context.Context, tenant queend.ID, queue, aft
 }
 
 func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
-	status := FlowStatus{Registered: q.Groups[group] != nil}
+	status := FlowStatus{Registered: q.Groups[group] != nil, HasGroups: q.HasActiveGroup()}
 	if f := q.Flows[group]; f != nil {
 		svc.engine.CatchUp()
 		status.Policy, status.Leased = f.Policy, delivery.SchedulerOf(f).Leased()
@@ -183,12 +189,33 @@ func (svc *Service) flowsWhere(keep func(*state.Flow) bool) (flows []*state.Flow
 func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *state.Queue, group string) error) (err error) {
 	svc.engine.Locked(func() {
 		var q *state.Queue
-		if q, err = svc.findQueue(at.Tenant, at.Queue); err == nil {
-			err = do(q, state.OrQueueMode(at.Group))
+		if q, err = svc.findQueue(at.Tenant, at.Queue); err != nil {
+			return
 		}
+		group := state.OrQueueMode(at.Group)
+		if at.AsWorker && group == state.QueueMode {
+			if group, err = svc.engine.UnnamedGroup(q); err != nil {
+				return
+			}
+		}
+		if at.Chosen != nil {
+			*at.Chosen = group
+		}
+		err = do(q, group)
 	})
 	if err != nil {
 		return err
 	}
 	return svc.engine.AwaitAll(ctx)
+}
+
+// withNewQueue is withQueue for a request with which a worker creates a missing queue, as its pop would.
+func (svc *Service) withNewQueue(ctx context.Context, at FlowTarget, do func(*state.Queue, string) error) (err error) {
+	if at.AsWorker {
+		svc.engine.Locked(func() { err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs) })
+	}
+	if err != nil {
+		return err
+	}
+	return svc.withQueue(ctx, at, do)
 }

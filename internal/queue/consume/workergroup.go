@@ -13,13 +13,9 @@ import (
 // chooseGroup sets the group of a worker that has named none. Groups come and go while a pop is parked, so every
 // attempt calls it.
 func (p *popPlan) chooseGroup() error {
-	q := p.svc.state.Queue(p.req.Tenant, p.req.Queue)
-	name := state.QueueMode
-	if engine.HasWorkerGroups(q) {
-		var err error
-		if name, err = p.svc.engine.UnnamedGroup(q); err != nil {
-			return err
-		}
+	name, err := p.svc.engine.UnnamedGroup(p.svc.state.Queue(p.req.Tenant, p.req.Queue))
+	if err != nil {
+		return err
 	}
 	p.req.Group, p.result.Group = name, name
 	return nil
