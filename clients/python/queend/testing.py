@@ -57,7 +57,7 @@ class Broker:
         _runtime.run(self._transport.request(Request("/test/clock", "now", body), repeatable=False))
 
     def drain(self, *workers: Worker | AsyncWorker, timeout: float = 30) -> None:
-        """Runs workers until their queues have no job that runs or could start now, or raises TimeoutError.
+        """Runs workers until no job of their queues runs, is ready or waits for a rate limit, or raises TimeoutError.
 
         It runs copies, so the same workers can be drained again. An AsyncWorker gets an event loop of its own.
         """

@@ -11,8 +11,8 @@ export interface TestBroker {
   /** Moves the broker's clock forward, and resolves when the timers that are then due have fired. */
   advance(this: void, ms: number): Promise<void>;
   /**
-   * Resolves when no job of the workers' queues runs or could start, which leaves out those that wait for a time. It
-   * throws after timeoutMs, by default 10,000. The workers keep running.
+   * Resolves when no job of the workers' queues runs, is ready or waits for a rate limit. Delayed and paused jobs do
+   * not count. It throws after timeoutMs, by default 10,000. The workers keep running.
    */
   drain(this: void, ...workers: Worker[] | [...Worker[], { timeoutMs?: number }]): Promise<void>;
   /** Ends the broker and removes its data. */
