@@ -1,13 +1,10 @@
 // The flow policy and the pauses of the group that a queue's workers belong to.
 
-import { randomUUID } from 'node:crypto';
 import { between, check, checkOptions, milliseconds, NAME, OBJECT, type Rule, type Rules } from './check.js';
 import { query } from './connection.js';
-import { Refused, Unavailable } from './errors.js';
+import { Refused } from './errors.js';
 import type { Place } from './handle.js';
-import { isParallel } from './options.js';
-import { pause } from './time.js';
-import type { BacklogPage, FlowLimits, FlowStatus, GroupBacklog } from './wire.js';
+import type { FlowLimits, FlowStatus } from './wire.js';
 
 /** Limits of all workers together. They only delay jobs. */
 export interface Limits {
@@ -45,20 +42,7 @@ const SEPARATOR: Rule = ['a string of 1 to 8 bytes', (text) => NAME[1](text) && 
 const POLICY: Rules<FlowPolicy> = { ...LIMITS, keySeparator: SEPARATOR, perKey: OBJECT };
 const PAUSE = milliseconds(100 * 365 * 86_400_000);
 
-// After its start, the broker lists the groups of a very large queue only once it has measured that.
-const MEASURE_POLLS = 60;
-const MEASURE_POLL_MS = 250;
-
-/** The groups of a queue, and the broker's time when it listed them. */
-interface Listing {
-  groups: GroupBacklog[];
-  now: number;
-}
-
-/**
- * @internal Queue describes the methods. The broker's routes take a group by its name, whereas a worker without one
- * joins the only group of a job queue (J12). So the calls look that name up, each time because a take-over changes it.
- */
+/** @internal Queue describes the methods. */
 export class Flow {
   readonly #place: Place;
 
@@ -66,22 +50,19 @@ export class Flow {
     this.#place = place;
   }
 
-  async set(policy: FlowPolicy, createQueue: () => Promise<void>): Promise<void> {
+  async set(policy: FlowPolicy): Promise<void> {
     checkOptions(policy, POLICY);
     const { keySeparator, perKey = {} } = policy;
     checkOptions(perKey, KEY_LIMITS, 'perKey.');
     const body = JSON.stringify({ ...toWire(policy), keySeparator, perKey: toWire(perKey, 'perKey.') });
-    const listing = await this.#list();
-    if (!listing) await createQueue();
-    const path = this.#path(await this.#choose(listing), 'flow');
-    const { connection } = this.#place;
+    const { connection, preset } = this.#place;
+    const path = this.#path(['flow'], preset);
     const { warnings = [] } = await connection.send<FlowStatus>({ path, method: 'PUT', body, has: 'leased' });
-    // The broker warns that the group does not exist yet. That is normal unless the queue has others.
-    if (listing?.groups.length) for (const warning of warnings) connection.warn(warning);
+    for (const warning of warnings) connection.warn(warning);
   }
 
   async get(): Promise<FlowPolicy | undefined> {
-    const request = { path: this.#path(await this.#group(), 'flow'), has: 'leased', mayBeBlank: true };
+    const request = { path: this.#path(['flow']), has: 'leased', mayBeBlank: true };
     const status = await unlessMissing(this.#place.connection.send<FlowStatus>(request));
     if (typeof status?.leased !== 'number') return undefined;
     const { keySeparator, perKey } = status;
@@ -105,69 +86,24 @@ export class Flow {
   }
 
   async pause(ms: number | undefined): Promise<void> {
-    const seconds = secondsOf(ms);
-    const listing = await this.#list();
-    const name = await this.#choose(listing);
-    if (!listing?.groups.length) await this.#registerFirstGroup();
-    // The broker would replace a longer pause, so a handler that slows down would end that of an operator.
-    else if (pauseLeftMs(listing, name) >= (seconds ?? Infinity) * 1000) return;
-    const body = JSON.stringify({ seconds });
-    await this.#place.connection.send({ path: this.#path(name, 'pause'), body, has: 'paused' });
+    const { connection, preset } = this.#place;
+    const body = JSON.stringify({ seconds: secondsOf(ms) });
+    await connection.send({ path: this.#path(['pause'], preset), body, has: 'paused' });
   }
 
   async resume(): Promise<void> {
-    const listing = await this.#list();
-    if (!listing?.groups.length) return;
-    const path = this.#path(await this.#choose(listing), 'resume');
-    await this.#place.connection.send({ path, body: '{}', has: 'paused' });
+    await this.#place.connection.send({ path: this.#path(['resume']), body: '{}', has: 'paused' });
   }
 
   async #changeKey(rest: string[], body: string, method?: 'PUT'): Promise<void> {
-    const path = this.#path(await this.#group(), 'flow', 'keys', ...rest);
-    await this.#place.connection.send({ path, method, body, has: 'key' });
+    await this.#place.connection.send({ path: this.#path(['flow', 'keys', ...rest]), method, body, has: 'key' });
   }
 
-  /** Only a group that exists can be paused. A worker's pop registers it, and finds no job in this partition. */
-  async #registerFirstGroup(): Promise<void> {
-    const { connection, queue, group, preset } = this.#place;
-    const parameters = query({ consumerGroup: group, subscriptionMode: group && 'all', preset, asWorker: true });
-    const path = `/pop/queue/${encodeURIComponent(queue)}/partition/${randomUUID()}?${parameters}`;
-    await connection.send({ path, has: 'messages', mayBeEmpty: true });
-  }
-
-  async #group(): Promise<string> {
-    return this.#place.group ?? this.#choose(await this.#list());
-  }
-
-  /** Returns the group that a worker of this queue would join. */
-  async #choose(listing: Listing | undefined): Promise<string> {
-    const { queue, group } = this.#place;
-    if (group) return group;
-    const [first, ...others] = listing?.groups ?? [];
-    if (!first) return DEFAULT_GROUP;
-    const names = [first, ...others].map(({ consumerGroup }) => consumerGroup);
-    if (names.includes(DEFAULT_GROUP) || !(await isParallel(this.#place))) return DEFAULT_GROUP;
-    if (others.length === 0 && first.where === undefined) return first.consumerGroup;
-    const shown = names.sort().map((name) => JSON.stringify(name)).join(', ');
-    const found = others.length > 0 ? `the groups ${shown}` : `only the filtered group ${shown}`;
-    throw new Refused(`queue ${JSON.stringify(queue)} has ${found}; name the group that is meant`, 409, 'conflict');
-  }
-
-  /** Returns undefined if the queue does not exist. */
-  async #list(): Promise<Listing | undefined> {
-    const { connection, queue } = this.#place;
-    for (let polls = 0; polls < MEASURE_POLLS; polls++) {
-      const request = { path: `/backlog?${query({ queue })}`, has: 'queues' };
-      const page = await unlessMissing(connection.send<BacklogPage>(request));
-      if (!page?.queues[0]) return undefined;
-      if (page.queues[0].measuredAt) return { groups: page.queues[0].groups, now: Date.parse(page.now) };
-      await pause(MEASURE_POLL_MS);
-    }
-    throw new Unavailable(`the broker has not listed the groups of queue ${JSON.stringify(queue)} in time`);
-  }
-
-  #path(group: string, ...rest: string[]): string {
-    return `/consumer-groups/${[group, 'queues', this.#place.queue, ...rest].map(encodeURIComponent).join('/')}`;
+  /** With asWorker, the broker takes the default group for the one that a worker without a group joins (J12). */
+  #path(rest: string[], preset?: string): string {
+    const { queue, group = DEFAULT_GROUP } = this.#place;
+    const segments = [group, 'queues', queue, ...rest].map(encodeURIComponent);
+    return `/consumer-groups/${segments.join('/')}?${query({ asWorker: true, preset })}`;
   }
 }
 
@@ -178,12 +114,6 @@ async function unlessMissing<T>(response: Promise<T>): Promise<T | undefined> {
     if (error instanceof Refused && error.status === 404) return undefined;
     throw error;
   }
-}
-
-function pauseLeftMs({ groups, now }: Listing, name: string): number {
-  const group = groups.find(({ consumerGroup }) => consumerGroup === name);
-  if (!group?.paused) return 0;
-  return group.pausedUntil ? Date.parse(group.pausedUntil) - now : Infinity;
 }
 
 /** A service may ask to wait for 0 ms, which must neither fail its job nor pause for good. */

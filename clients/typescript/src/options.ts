@@ -1,7 +1,6 @@
 // The options of a queue.
 
 import { BOOLEAN, COUNT, oneOf, type Rules, TEXT } from './check.js';
-import { Refused } from './errors.js';
 import type { Place } from './handle.js';
 import type { QueueOptions } from './wire.js';
 
@@ -48,14 +47,4 @@ export const QUEUE_OPTIONS: Rules<QueueOptions & { jobs?: boolean }> = {
 export async function optionsOf({ connection, queue }: Place): Promise<QueueOptions> {
   const path = `/resources/queues/${encodeURIComponent(queue)}?limit=1`;
   return (await connection.send<{ options: QueueOptions }>({ path, has: 'options' })).options;
-}
-
-/** @internal Whether the queue exists and is a job queue. */
-export async function isParallel(place: Place): Promise<boolean> {
-  try {
-    return (await optionsOf(place)).delivery === 'parallel';
-  } catch (error) {
-    if (error instanceof Refused && error.status === 404) return false;
-    throw error;
-  }
 }

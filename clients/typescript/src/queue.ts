@@ -1,10 +1,11 @@
 import { check, checkCount, checkOptions, NAME, oneOf } from './check.js';
 import { query } from './connection.js';
+import { Refused } from './errors.js';
 import { Flow, type FlowPolicy, type KeyLimits } from './flow.js';
 import type { Place } from './handle.js';
 import { DeadLetters, FIRST_PAGE } from './letters.js';
 import { type Handler, type NamedHandler, NamedJob, router } from './named.js';
-import { isParallel, QUEUE_OPTIONS } from './options.js';
+import { optionsOf, QUEUE_OPTIONS } from './options.js';
 import { Producer } from './producer.js';
 import { JOB_STATES, type JobState, type JobStatus, type QueueOptions } from './wire.js';
 import { Worker, type WorkerOptions } from './worker.js';
@@ -37,7 +38,7 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
     checkOptions(all, QUEUE_OPTIONS);
     const { connection, queue } = this.#place;
     const { jobs = this.#place.preset === 'jobs', ...options } = all;
-    const preset = jobs && !(await isParallel(this.#place)) ? 'jobs' : undefined;
+    const preset = jobs && !(await this.#isParallel()) ? 'jobs' : undefined;
     const body = JSON.stringify({ queue, mode: 'merge', preset, options, requireKey: true });
     const request = { path: '/configure', body, has: 'queue' };
     const { warnings = [] } = await connection.send<{ warnings?: string[] }>(request);
@@ -50,7 +51,7 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
    */
   async setFlow(policy: FlowPolicy): Promise<void> {
     checkCount(arguments.length, 1);
-    await this.#flow.set(policy, () => this.declare());
+    await this.#flow.set(policy);
   }
 
   /** Returns the flow policy with the defaults of its rates filled in, or undefined if there is none. */
@@ -83,8 +84,8 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
   }
 
   /**
-   * Works like `pauseKey` for all workers of the group, but needs no policy. Running jobs go on. It keeps a longer
-   * pause, unless that begins during the call. If the queue has no group yet, it registers this one as a worker would.
+   * Works like `pauseKey` for all workers of the group, but needs no policy. Running jobs go on. If the queue has
+   * no group yet, it registers this one as a worker would.
    */
   async pause(ms?: number): Promise<void> {
     checkCount(arguments.length, 1);
@@ -129,5 +130,14 @@ export class Queue<Data = unknown, Result = unknown> extends Producer<Data, Resu
       yield* page.jobs;
       after = page.next ?? undefined;
     } while (after !== undefined);
+  }
+
+  async #isParallel(): Promise<boolean> {
+    try {
+      return (await optionsOf(this.#place)).delivery === 'parallel';
+    } catch (error) {
+      if (error instanceof Refused && error.status === 404) return false;
+      throw error;
+    }
   }
 }

@@ -203,18 +203,6 @@ export interface FlowStatus extends Omit<FlowLimits, 'weight'> {
   warnings?: string[];
 }
 
-export interface BacklogPage {
-  now: string;
-  queues: { measuredAt: string | null; groups: GroupBacklog[] }[];
-}
-
-export interface GroupBacklog {
-  consumerGroup: string;
-  paused: boolean;
-  pausedUntil: string | null;
-  where?: string;
-}
-
 /** Every write of a key says how long the key lives. */
 export type Expiry = { ttlSeconds: number } | { forever: true };
 

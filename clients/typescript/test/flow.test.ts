@@ -106,7 +106,7 @@ test('no call adds a second group or guesses among several', async (t) => {
   const [plain, mistyped] = [queend.jobs('q'), queend.jobs('q', { group: 'typo' })];
   await plain.declare();
   await register(url, 'a', `&where=${encodeURIComponent('data.n = 1')}`);
-  await assert.rejects(plain.setFlow({}), { status: 409, message: /only the filtered group "a"; name the group/ });
+  await assert.rejects(plain.setFlow({}), { status: 409, message: /only group .* is "a", but it does not get every/ });
   await register(url, 'b');
   await assert.rejects(plain.pause(), { name: 'Refused', code: 'conflict', message: /the groups "a", "b"/ });
   await assert.rejects(mistyped.pause(), { status: 404, message: /no group "typo"/ });
@@ -180,14 +180,17 @@ test('a pause of the group keeps a longer one', async (t) => {
   assert.equal(await endAfter(60_000), null);
 });
 
-test('a queue that the broker has not measured yet is not taken for one without groups', async (t) => {
+test('each call is one request, even if it creates the queue or means a named group', async (t) => {
   const rig = await start(t);
+  const queue = rig.queend.jobs('q');
   await rig.queend.jobs('q', { group: 'w' }).pause();
-  let left = 2;
-  const unmeasured = JSON.stringify({ queues: [{ measuredAt: null, groups: [] }] });
-  rig.intercept = (path, _, response) => path.includes('/backlog') && left-- > 0 && response.end(unmeasured);
-  await rig.queend.jobs('q').setFlow({ concurrency: 1 });
+  await queue.setFlow({ concurrency: 1 });
+  await queue.overrideKey('a', { weight: 2 });
+  await queue.pauseKey('a');
+  await queue.resumeKey('a');
+  await queue.resume();
   assert.deepEqual(await rig.queend.jobs('q', { group: 'w' }).flow(), { concurrency: 1 });
+  assert.equal(rig.paths.length, 7);
 });
 
 test('the role read-write for one queue is enough, and read-only reads', async (t) => {

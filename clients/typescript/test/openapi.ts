@@ -39,8 +39,6 @@ export type Checks = [
   None<Received<wire.DeadLetterRow, Broker['DeadLetterRow']>>,
   None<Received<wire.FlowLimits, Broker['LimitsShown']>>,
   None<Received<wire.FlowStatus, Broker['FlowStatus']>>,
-  None<Received<wire.BacklogPage, Broker['BacklogPage']>>,
-  None<Received<wire.GroupBacklog, Broker['GroupBacklog']>>,
   None<Received<wire.KeyResult, Broker['KvResult']>>,
   None<Received<wire.LockResult, Broker['LockResult']>>,
 ];
