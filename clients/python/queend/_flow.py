@@ -1,25 +1,15 @@
-"""The flow policy and the pauses of the group that a queue's workers belong to.
-
-The broker's routes take a group by its name, whereas a worker without one joins the only group of a job queue (J12).
-So the calls look that name up, each time because a take-over changes it.
-"""
+"""The flow policy and the pauses of the group that a queue's workers belong to."""
 
 import math
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Any
 
 from . import _checks, _json, _runtime, _wire
-from ._messages import new_id
 from ._queue import OWN_GROUP, QueueRef
 from ._transport import Request, route
-from .errors import Conflict, NotFound, Unavailable
+from .errors import NotFound
 
 MAX_LIMIT = 1_000_000
-
-# After its start, the broker lists the groups of a very large queue only once it has measured that.
-MEASURE_POLLS = 60
-MEASURE_POLL_SECONDS = 0.25
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,21 +36,6 @@ class FlowPolicy:
 
 
 @dataclass(frozen=True)
-class _Listing:
-    """The groups of a queue by name, and the broker's time when it listed them."""
-
-    groups: dict[str, _wire.GroupBacklog]
-    now: str
-
-    def seconds_paused(self, name: str) -> float:
-        group = self.groups.get(name)
-        if not group or not group["paused"]:
-            return 0
-        until = group["pausedUntil"]
-        return (_time(until) - _time(self.now)).total_seconds() if until else math.inf
-
-
-@dataclass(frozen=True)
 class Flow:
     """queend.Queue describes the methods."""
 
@@ -68,20 +43,14 @@ class Flow:
 
     async def set(self, policy: FlowPolicy) -> None:
         body = _encode_policy(policy)
-        listing = await self._list()
-        if not listing:
-            await self.queue.declare(False, None)
-        path = self._route(await self._choose(listing), "flow")
-        status: _wire.FlowStatus = await self._send(Request(path, "leased", body, "PUT"))
-        # The broker warns that the group does not exist yet. That is normal unless the queue has others.
-        if listing and listing.groups and "warnings" in status:
+        status: _wire.FlowStatus = await self._send(Request(self._route("flow", creates=True), "leased", body, "PUT"))
+        if "warnings" in status:
             await _runtime.own_thread()
             self.queue.transport.warn_and_wait(status["warnings"])
 
     async def get(self) -> FlowPolicy | None:
-        path = self._route(await self._group(), "flow")
         try:
-            status: _wire.FlowStatus = await self._send(Request(path, "leased"))
+            status: _wire.FlowStatus = await self._send(Request(self._route("flow"), "leased"))
         except NotFound:
             return None
         if not status:
@@ -112,65 +81,21 @@ class Flow:
         await self._change_key(key, "resume", body={})
 
     async def pause(self, seconds: float | None) -> None:
-        body = _pause_body(seconds)
-        listing = await self._list()
-        name = await self._choose(listing)
-        if not listing or not listing.groups:
-            await self._register_first_group()
-        elif listing.seconds_paused(name) >= body.get("seconds", math.inf):
-            return  # the broker would replace the longer pause, so a handler could end that of an operator
-        await self._send(Request(self._route(name, "pause"), "paused", _json.encode(body)))
+        await self._send(Request(self._route("pause", creates=True), "paused", _json.encode(_pause_body(seconds))))
 
     async def resume(self) -> None:
-        listing = await self._list()
-        if listing and listing.groups:
-            await self._send(Request(self._route(await self._choose(listing), "resume"), "paused", "{}"))
+        await self._send(Request(self._route("resume"), "paused", "{}"))
 
     async def _change_key(self, key: str, *action: str, body: object, method: str | None = None) -> None:
         _checks.text("key", key, required=True)
-        path = self._route(await self._group(), "flow", "keys", key, *action)
+        path = self._route("flow", "keys", key, *action)
         await self._send(Request(path, "key", _json.encode(body), method))
 
-    async def _register_first_group(self) -> None:
-        """Only a group that exists can be paused. A worker's pop registers it, and finds no job in this partition."""
-        queue = self.queue
-        query = {"asWorker": "true", "preset": "jobs" if queue.for_jobs else None}
-        if queue.group:
-            query |= {"consumerGroup": queue.group, "subscriptionMode": "all"}
-        await self._send(Request(route("pop", "queue", queue.name, "partition", new_id(), **query), "messages"))
-
-    async def _group(self) -> str:
-        return self.queue.group or await self._choose(await self._list())
-
-    async def _choose(self, listing: _Listing | None) -> str:
-        """Returns the group that a worker of this queue would join."""
-        if self.queue.group:
-            return self.queue.group
-        groups = listing.groups if listing else {}
-        if not groups or OWN_GROUP in groups or not await self.queue.is_parallel():
-            return OWN_GROUP
-        first, *others = names = sorted(groups)
-        if not others and "where" not in groups[first]:
-            return first
-        found = f"the groups {', '.join(map(repr, names))}" if others else f"only the filtered group {first!r}"
-        raise Conflict(f"queue {self.queue.name!r} has {found}; name the group that is meant", 409, "conflict")
-
-    async def _list(self) -> _Listing | None:
-        """Returns None if the queue does not exist."""
-        for _ in range(MEASURE_POLLS):
-            try:
-                page: _wire.BacklogPage = await self._send(Request(route("backlog", queue=self.queue.name), "queues"))
-            except NotFound:
-                return None
-            if not page["queues"]:
-                return None
-            if page["queues"][0]["measuredAt"]:
-                return _Listing({group["consumerGroup"]: group for group in page["queues"][0]["groups"]}, page["now"])
-            await _runtime.pause(MEASURE_POLL_SECONDS)
-        raise Unavailable(f"the broker has not listed the groups of queue {self.queue.name!r} in time")
-
-    def _route(self, group: str, *rest: str) -> str:
-        return route("consumer-groups", group, "queues", self.queue.name, *rest)
+    def _route(self, *rest: str, creates: bool = False) -> str:
+        """With asWorker, the broker takes the default group for the one that a worker without a group joins (J12)."""
+        group, name = self.queue.group or OWN_GROUP, self.queue.name
+        preset = "jobs" if creates and self.queue.for_jobs else None
+        return route("consumer-groups", group, "queues", name, *rest, asWorker="true", preset=preset)
 
     async def _send(self, request: Request) -> Any:
         return await self.queue.transport.request(request, repeatable=True)
@@ -216,7 +141,3 @@ def _pause_body(seconds: float | None) -> dict[str, int]:
     """A service may ask to wait for 0 seconds, which must neither fail its job nor pause for good."""
     _checks.seconds("seconds", seconds)
     return {} if seconds is None else {"seconds": max(math.ceil(seconds), 1)}
-
-
-def _time(text: str) -> datetime:
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))

@@ -98,13 +98,13 @@ class QueueRef:
         body: _wire.ConfigureRequest = {"queue": self.name, "mode": "merge", "options": dict(options or {})}
         body["requireKey"] = True
         # The preset would reset the options that an operator has tuned.
-        if (jobs or self.for_jobs) and not await self.is_parallel():
+        if (jobs or self.for_jobs) and not await self._is_parallel():
             body["preset"] = "jobs"
         answer = await self.transport.request(Request("/configure", "options", _json.encode(body)), repeatable=True)
         await _runtime.own_thread()
         self.transport.warn_and_wait(answer.get("warnings") or [])
 
-    async def is_parallel(self) -> bool:
+    async def _is_parallel(self) -> bool:
         with contextlib.suppress(NotFound):
             return bool((await self.look_up())["options"].get("delivery") == "parallel")
         return False

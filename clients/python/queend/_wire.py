@@ -266,20 +266,3 @@ class FlowStatus(TypedDict, total=False):
     keySeparator: str
     perKey: LimitsShown
     warnings: list[str]
-
-
-class GroupBacklog(TypedDict, total=False):
-    consumerGroup: str
-    paused: bool
-    pausedUntil: str
-    where: str
-
-
-class QueueBacklog(TypedDict, total=False):
-    measuredAt: str
-    groups: list[GroupBacklog]
-
-
-class BacklogPage(TypedDict):
-    now: str
-    queues: list[QueueBacklog]

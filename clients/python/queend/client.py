@@ -159,8 +159,7 @@ class Queue(Builder[P], Generic[P, R]):
     def pause(self, seconds: float | None = None) -> None:
         """Works like pause_key for all workers of the group, but needs no policy. Running jobs go on.
 
-        It keeps a longer pause, unless that begins during the call. If the queue has no group yet, it registers this
-        one as a worker would.
+        If the queue has no group yet, it registers this one as a worker would.
         """
         run(Flow(self._queue).pause(seconds))
 

@@ -101,10 +101,10 @@ def test_no_call_adds_a_second_group_or_guesses_among_several(client, get, group
     plain, mistyped = client.jobs("q"), client.jobs("q", "typo")
     plain.declare()
     get("/pop/queue/q?consumerGroup=a&where=data.n%20%3D%201")
-    with pytest.raises(queend.Conflict, match="only the filtered group 'a'; name the group"):
+    with pytest.raises(queend.Conflict, match='only group .* is "a", but it does not get every job'):
         plain.set_flow()
     get("/pop/queue/q?consumerGroup=b")
-    with pytest.raises(queend.Conflict, match="the groups 'a', 'b'"):
+    with pytest.raises(queend.Conflict, match='the groups "a", "b"'):
         plain.pause()
     with pytest.raises(queend.NotFound, match='no group "typo"'):
         mistyped.pause()
@@ -172,13 +172,19 @@ def test_a_pause_of_the_group_keeps_a_longer_one(client, groups):
     assert end_after(60) is None
 
 
-def test_a_queue_that_is_not_measured_yet_is_not_taken_for_one_without_groups(client, proxy):
-    client.jobs("q", "w").pause()
-    unmeasured = [(200, b'{"queues":[{"measuredAt":null,"groups":[]}]}', {})] * 2
-    proxy.serve = lambda path, body, forward: unmeasured.pop() if "/backlog" in path and unmeasured else forward()
+def test_each_call_is_one_request_even_if_it_creates_the_queue_or_means_a_named_group(client, proxy):
+    paths = []
+    proxy.serve = lambda path, body, forward: paths.append(path) or forward()
     with queend.Client(proxy.url) as proxied:
-        proxied.jobs("q").set_flow(concurrency=1)
-    assert client.jobs("q", "w").flow() == FlowPolicy(concurrency=1)
+        queue = proxied.jobs("q")
+        proxied.jobs("q", "w").pause()
+        queue.set_flow(concurrency=1)
+        queue.override_key("a", weight=2)
+        queue.pause_key("a")
+        queue.resume_key("a")
+        queue.resume()
+        assert queue.flow() == client.jobs("q", "w").flow() == FlowPolicy(concurrency=1)
+    assert len(paths) == 7
 
 
 def test_asyncio_has_the_same_calls(get, groups):
