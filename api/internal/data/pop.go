@@ -31,7 +31,7 @@ var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath
 
 func popQueue(r *httpx.Request) {
 	pop(r, consume.PopRequest{
-		Queue: r.Param("queue"), Jobs: asksForJobs(r), Concurrent: r.Query.Int("concurrency", 1) > 1,
+		Queue: r.Param("queue"), Jobs: r.Query.AsksForJobs(), Concurrent: r.Query.Int("concurrency", 1) > 1,
 		AsWorker: r.Query.Bool("asWorker", false),
 	})
 }
@@ -42,17 +42,9 @@ var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.Re
 
 func popPartition(r *httpx.Request) {
 	pop(r, consume.PopRequest{
-		Queue: r.Param("queue"), Jobs: asksForJobs(r), Pinned: true, Partition: r.Param("partition"),
+		Queue: r.Param("queue"), Jobs: r.Query.AsksForJobs(), Pinned: true, Partition: r.Param("partition"),
 		AsWorker: r.Query.Bool("asWorker", false),
 	})
-}
-
-func asksForJobs(r *httpx.Request) bool {
-	preset := r.Query.Text("preset", "")
-	if preset != "" && preset != state.PresetJobs {
-		r.Query.Reject("preset", "it "+httpx.NotAPreset)
-	}
-	return preset != ""
 }
 
 var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover),
