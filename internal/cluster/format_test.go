@@ -45,19 +45,28 @@ func populateMember(t *testing.T) *testMember {
 	return m
 }
 
-func writeFormat3Sample(t *testing.T) {
+// keepSample archives the directory of a stopped member, if -update is given and the sample is missing.
+func keepSample(t *testing.T, path string, populate func(*testing.T) *testMember) {
+	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) || !golden.FlagUpdate() {
+		return
+	}
 	var archive bytes.Buffer
 	z := gzip.NewWriter(&archive)
 	w := tar.NewWriter(z)
-	assert.NilError(t, errors.Join(w.AddFS(os.DirFS(populateMember(t).config.Broker.Dir)), w.Close(), z.Close()))
-	assert.NilError(t, os.MkdirAll(filepath.Dir(format3Sample), 0o755))
-	assert.NilError(t, os.WriteFile(format3Sample, archive.Bytes(), 0o644))
+	assert.NilError(t, errors.Join(w.AddFS(os.DirFS(populate(t).config.Broker.Dir)), w.Close(), z.Close()))
+	assert.NilError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	assert.NilError(t, os.WriteFile(path, archive.Bytes(), 0o644))
 }
 
-// copyOfSample unpacks the sample, and returns its directory and that of its replica.
+// copyOfSample unpacks format3Sample, and returns its directory and that of its replica.
 func copyOfSample(t *testing.T) (dir, replica string) {
 	t.Helper()
-	data, err := os.ReadFile(format3Sample)
+	return unpackSample(t, format3Sample)
+}
+
+func unpackSample(t *testing.T, path string) (dir, replica string) {
+	t.Helper()
+	data, err := os.ReadFile(path)
 	assert.NilError(t, err)
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	assert.NilError(t, err)
@@ -119,18 +128,20 @@ func runCore(t *testing.T, c *core, h offlineHost) {
 	})
 }
 
-func TestTheSampleOfFormat3OpensWithAllThatIsInIt(t *testing.T) {
-	if _, err := os.Stat(format3Sample); errors.Is(err, os.ErrNotExist) && golden.FlagUpdate() {
-		writeFormat3Sample(t)
-	}
-	dir, _ := copyOfSample(t)
+// serveSample verifies and starts a copy of a sample.
+func serveSample(t *testing.T, path string) (*core, *broker.Broker) {
+	dir, _ := unpackSample(t, path)
 	assert.Equal(t, damageIn(t, dir), "")
 	c, h, err := openOffline(t, dir)
 	assert.NilError(t, err)
 	runCore(t, c, h)
 	eventually(t, "the member serves", func() bool { return c.route.Load().Broker != nil })
-	b := c.route.Load().Broker
+	return c, c.route.Load().Broker
+}
 
+func TestTheSampleOfFormat3OpensWithAllThatIsInIt(t *testing.T) {
+	keepSample(t, format3Sample, populateMember)
+	c, b := serveSample(t, format3Sample)
 	status := c.status()
 	assert.Assert(t, !status.Cluster.IsZero() && len(status.Members) == 1 && status.Members[0].ID == status.Self, "%+v", status)
 	assert.Equal(t, b.Telemetry.Stats().Storage.SegmentFiles, 1)
