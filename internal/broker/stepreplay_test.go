@@ -95,6 +95,20 @@ func TestWF5_AReplayGivesNoCopyOfAJobThatWasRetriedBeforeItsFirstStep(t *testing
 	r.lastingStates("a=suspended")
 }
 
+// The links to the earlier retries of a job expire, so its last retry must not be taken for one of those.
+func TestWF5_AStepOfAnEarlierRetryDoesNotSupersedeTheLast(t *testing.T) {
+	r := newStepRig(t, "resultRetentionSeconds=60")
+	for range 2 {
+		r.take("q").end("dlq", "")
+		r.retryJob("a")
+	}
+	r.runFor(10 * state.Minute)
+	r.seekJobs(toTheStart)
+	r.take("q")
+	r.take("q").step("one", "1")
+	assert.Equal(t, len(r.popAs("", 10).Messages), 1)
+}
+
 func TestWF5_WhatASuspensionLeavesInMemoryGoesWithItsMessage(t *testing.T) {
 	const jobs = 600 // more than one row holds
 	r := newPoolRig(t)

@@ -87,10 +87,12 @@ func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 
 // supersedeEarlier commits that a job has left the messages from before its replays, when it had no run yet (WF5).
 func (r *reader) supersedeEarlier(g *state.Group, job outcome.Job) {
-	for _, earlier := range r.Replays(g, r.First(g, job)) {
-		if !r.Ready || earlier.At == job.At {
-			return
-		}
+	all := r.Replays(g, r.First(g, job))
+	own := slices.IndexFunc(all, job.IsAt)
+	if !r.Ready || own < 0 { // its link has expired, and those that are left may lead to later messages
+		return
+	}
+	for _, earlier := range all[:own] {
 		if off := earlier.At.Offset; off != queend.NoOffset {
 			rec := r.svc.engine.Begin()
 			outcome.Supersede(r.State, rec, earlier.At.Partition, state.OffsetRange{From: off, End: off + 1})
