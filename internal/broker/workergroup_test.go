@@ -394,3 +394,18 @@ func TestReportsMayRunDuringATakeOverJ12(t *testing.T) {
 		})
 	}
 }
+
+func TestARefusedRequestOfAWorkerCreatesNoQueueJ12(t *testing.T) {
+	r := newRig(t)
+	at := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "new", AsWorker: true, Jobs: true}
+	longName, conditional := at, at
+	longName.Group = strings.Repeat("g", state.MaxNameBytes)
+	_, err := r.b.Admin.Pause(r.Context(), longName, 0)
+	r.wantCode(err, engine.CodeNameTooLong)
+	assert.Check(t, r.b.Engine.State.Queue(at.Tenant, at.Queue) == nil, "after a name that is too long")
+
+	conditional.If = &admin.Condition{Holds: func(string) bool { return false }}
+	_, err = r.b.Admin.SetFlow(r.Context(), conditional, state.FlowPolicy{})
+	assert.Check(t, engine.IsNotFound(err), err)
+	assert.Check(t, r.b.Engine.State.Queue(at.Tenant, at.Queue) == nil, "after a condition that fails")
+}

@@ -209,9 +209,11 @@ func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *sta
 	return svc.engine.AwaitAll(ctx)
 }
 
-// withNewQueue is withQueue for a request with which a worker creates a missing queue, as its pop would.
+// withNewQueue is withQueue for a request with which a worker creates a missing queue, as its pop would. A request
+// with a condition creates none, because it could then be refused.
 func (svc *Service) withNewQueue(ctx context.Context, at FlowTarget, do func(*state.Queue, string) error) (err error) {
-	if at.AsWorker {
+	isConditional := at.If != nil && at.If.Holds != nil
+	if at.AsWorker && !isConditional {
 		svc.engine.Locked(func() { err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs) })
 	}
 	if err != nil {

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 
 	"queend"
@@ -14,6 +13,9 @@ import (
 //
 // The pause of a worker never shortens another, which may be that of an operator.
 func (svc *Service) Pause(ctx context.Context, at FlowTarget, seconds int64) (until *int64, err error) {
+	if err := engine.CheckNames(at.Queue, "", at.Group); err != nil && at.AsWorker { // others create nothing
+		return nil, err
+	}
 	err = svc.withNewQueue(ctx, at, func(q *state.Queue, group string) error {
 		if at.AsWorker && !q.HasActiveGroup() {
 			if err := svc.registerFirstGroup(q, group); err != nil {
@@ -50,7 +52,7 @@ func (svc *Service) registerFirstGroup(q *state.Queue, name string) error {
 	} else {
 		ev = svc.engine.NewGroup(rec, q.ID, name, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false)
 	}
-	if err := cmp.Or(engine.CheckNames(q.Name, "", name), svc.engine.Memory.AddGroupSet(rec, ev)); err != nil {
+	if err := svc.engine.Memory.AddGroupSet(rec, ev); err != nil {
 		return err
 	}
 	svc.engine.Commit(rec)
