@@ -52,7 +52,7 @@ func shapesOf(pointers ...any) map[reflect.Type]*shape {
 
 func shapeOf(t reflect.Type) *shape {
 	switch reflect.New(t).Interface().(type) {
-	case json.Unmarshaler, encoding.TextUnmarshaler:
+	case json.Unmarshaler, json.Marshaler, encoding.TextUnmarshaler, encoding.TextMarshaler:
 		return &shape{isRaw: t == reflect.TypeFor[json.RawMessage]()}
 	}
 	sh := &shape{kind: t.Kind()}

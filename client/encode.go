@@ -67,7 +67,7 @@ func (sh *shape) append(dst []byte, v reflect.Value) (_ []byte, err error) {
 // isEmpty reports whether an optional member is left out.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {
-	case reflect.Map:
+	case reflect.Map, reflect.Slice:
 		return v.Len() == 0
 	case reflect.Struct:
 		return v.Addr().Interface().(interface{ IsZero() bool }).IsZero() // a time, in any zone

@@ -2,6 +2,8 @@ package client
 
 import (
 	"fmt"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +46,24 @@ func TestAnEncodedBodyOutlastsTheNext(t *testing.T) {
 	_, err = encode(&ackBody{Group: "other"})
 	assert.NilError(t, err)
 	assert.Equal(t, string(first), `{"consumerGroup":"first","acknowledgments":null}`)
+}
+
+func TestEveryEmptyFieldIsEncodedAsTheLibraryDoes(t *testing.T) {
+	for _, body := range []any{&pushBody{make([]Item, 1)}, &ackBody{Acks: make([]Ack, 1)}} {
+		outer := reflect.ValueOf(body).Elem()
+		for f, v := range outer.Field(outer.NumField() - 1).Index(0).Fields() {
+			switch {
+			case !f.IsExported():
+			case v.Kind() == reflect.Slice && strings.Contains(f.Tag.Get("json"), ","):
+				v.Set(reflect.MakeSlice(f.Type, 0, 0))
+			case v.Kind() == reflect.Map:
+				v.Set(reflect.MakeMap(f.Type))
+			}
+		}
+		got, err := shapes[reflect.TypeOf(body)].append(nil, outer)
+		want, wantErr := wire.Marshal(body)
+		if err != nil || wantErr != nil || string(got) != string(want) {
+			t.Errorf("got %s, %v; want %s, %v", got, err, want, wantErr)
+		}
+	}
 }
