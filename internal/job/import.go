@@ -190,7 +190,7 @@ func (r *reader) importRanges(rec *state.Record, w outcome.Writer, like outcome.
 		return
 	}
 	if like.Kind == outcome.Suspended {
-		outcome.Supersede(r.State, rec, p.ID, x.Ranges...)
+		outcome.SupersedeRetained(r.State, rec, p, x.Ranges)
 	}
 	for _, entry := range w.Join(like, p.ID, x.Ranges) {
 		r.Import(w, &entry)

@@ -93,9 +93,9 @@ func (r *reader) supersedeEarlier(g *state.Group, job outcome.Job) {
 		return
 	}
 	for _, earlier := range all[:own] {
-		if off := earlier.At.Offset; off != queend.NoOffset {
+		if earlier.At.Offset != queend.NoOffset {
 			rec := r.svc.engine.Begin()
-			outcome.Supersede(r.State, rec, earlier.At.Partition, state.OffsetRange{From: off, End: off + 1})
+			outcome.Supersede(r.State, rec, earlier.At)
 			r.svc.engine.Commit(rec)
 		}
 	}

@@ -123,7 +123,7 @@ func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload [
 	rec.Add(&state.RunSet{Run: *run})
 	r.addWakeTimer(rec, run, &body, wait)
 	r.endHeld(rec, held, outcome.Suspended)
-	outcome.Supersede(r.State, rec, held.Partition.ID, state.OffsetRange{From: held.offset, End: held.offset + 1})
+	outcome.Supersede(r.State, rec, state.Address{Partition: held.Partition.ID, Offset: held.offset})
 	e.Commit(rec)
 	return Suspended, nil
 }

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 
@@ -20,6 +21,8 @@ const (
 	blockBits = 512
 )
 
+var noBits = string(make([]byte, blockBits/8))
+
 func supersededRow(p queend.PartitionID, block queend.Offset) state.Key {
 	var numbers [16]byte
 	binary.BigEndian.PutUint64(numbers[:], uint64(p))
@@ -27,10 +30,20 @@ func supersededRow(p queend.PartitionID, block queend.Offset) state.Key {
 	return state.Key{Tenant: state.DefaultTenant, Space: supersededSpace, Name: hex.EncodeToString(numbers[:])}
 }
 
-// Supersede adds the events for some ranges of messages, which are in order. A record may have one call for a
-// partition.
-func Supersede(s *state.State, rec *state.Record, p queend.PartitionID, ranges ...state.OffsetRange) {
-	for next := queend.Offset(0); len(ranges) > 0; {
+// Supersede adds the event for a message. A record may have one call for a partition.
+func Supersede(s *state.State, rec *state.Record, at state.Address) {
+	supersedeFrom(s, rec, at.Partition, 0, []state.OffsetRange{{From: at.Offset, End: at.Offset + 1}})
+}
+
+// SupersedeRetained is Supersede for the retained messages of some ranges, which are in order.
+func SupersedeRetained(s *state.State, rec *state.Record, p *state.Partition, ranges []state.OffsetRange) {
+	supersedeFrom(s, rec, p.ID, p.Start, ranges)
+}
+
+func supersedeFrom(
+	s *state.State, rec *state.Record, p queend.PartitionID, from queend.Offset, ranges []state.OffsetRange,
+) {
+	for next := from; len(ranges) > 0; {
 		block := max(next, ranges[0].From) / blockBits
 		key, bits := supersededRow(p, block), make([]byte, blockBits/8)
 		old, _ := s.Rows.Get(key)
@@ -43,7 +56,7 @@ func Supersede(s *state.State, rec *state.Record, p queend.PartitionID, ranges .
 				break
 			}
 		}
-		if string(bits) != old.Value {
+		if string(bits) != cmp.Or(old.Value, noBits) {
 			s.SetHiddenRow(rec, key, string(bits))
 		}
 	}

@@ -104,8 +104,8 @@ func (r *replay) moveRun(rec *state.Record, to outcome.Job) error {
 			return err
 		}
 	}
-	if off := run.At.Offset; off != queend.NoOffset {
-		outcome.Supersede(s, rec, run.At.Partition, state.OffsetRange{From: off, End: off + 1})
+	if run.At.Offset != queend.NoOffset {
+		outcome.Supersede(s, rec, run.At)
 	}
 	run.At, run.Home, run.TxnID = to.At, to.Home, string(to.ID)
 	if run.Reported { // it is now a job of its own, which no cancel of a former ancestor reaches (WF7)
