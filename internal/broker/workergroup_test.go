@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -408,4 +409,28 @@ func TestARefusedRequestOfAWorkerCreatesNoQueueJ12(t *testing.T) {
 	_, err = r.b.Admin.SetFlow(r.Context(), conditional, state.FlowPolicy{})
 	assert.Check(t, engine.IsNotFound(err), err)
 	assert.Check(t, r.b.Engine.State.Queue(at.Tenant, at.Queue) == nil, "after a condition that fails")
+}
+
+func TestAnHeirWithItsOwnPolicyTakesOnlyTheKeysThatFitJ12(t *testing.T) {
+	t.Parallel()
+	r := newWorkerRig(t, "a")
+	r.workerPop("", 1).want("a")
+	r.setFlow(state.FlowPolicy{})
+	r.pauseKey("x", 0)
+	r.pauseKey("y", 0)
+	heir := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "mailer"}
+	_, err := r.b.Admin.SetFlow(r.Context(), heir, state.FlowPolicy{KeySeparator: "/"})
+	r.must(err)
+	e := r.b.Engine
+	q := e.State.Queue(state.DefaultTenant, "q")
+	e.Locked(func() {
+		rec, paused := e.Begin(), state.FlowKey{PausedUntil: state.Never}
+		for i := range state.MaxFlowKeys - 1 {
+			rec.Add(&state.FlowKeySet{FlowRef: q.Flows["mailer"].Ref(), Key: strconv.Itoa(i), FlowKey: paused})
+		}
+		e.Commit(rec)
+	})
+	r.workerPop("mailer", 1)
+	assert.Equal(t, q.Flows["mailer"].KeyCount(), state.MaxFlowKeys)
+	assert.Equal(t, q.Flows["mailer"].Key("x").PausedUntil, state.Never)
 }

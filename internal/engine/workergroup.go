@@ -100,6 +100,7 @@ func (e *Engine) TakeOver(rec *state.Record, q *state.Queue, name string, select
 
 // inheritFlow adds the events that move the flow policy of the default group to its heir, because no worker would
 // obey it any more. A policy or an override that the heir has already stays, and so does the longer of two pauses.
+// A policy of the heir takes further keys only while it has room, and if they mean the same under its separator.
 func inheritFlow(rec *state.Record, q *state.Queue, heir string) {
 	from, own, to := q.Flows[state.QueueMode], q.Flows[heir], state.FlowRef{Queue: q.ID, Group: heir}
 	if from == nil || heir == state.QueueMode {
@@ -107,13 +108,18 @@ func inheritFlow(rec *state.Record, q *state.Queue, heir string) {
 	}
 	if own == nil {
 		rec.Add(&state.FlowSet{FlowRef: to, Policy: *from.Policy})
+		own = state.NewFlow(q, heir, from.Policy)
 	}
+	room := state.MaxFlowKeys - own.KeyCount()
 	for _, key := range from.KeysFrom("", from.KeyCount()) {
-		k := from.Key(key)
-		if own != nil {
-			k.Override = cmp.Or(own.Key(key).Override, k.Override)
-			k.PausedUntil = max(own.Key(key).PausedUntil, k.PausedUntil)
+		k, had := from.Key(key), own.Key(key)
+		if had == (state.FlowKey{}) {
+			if room == 0 || !state.KeyOutlasts(key, from.Policy.KeySeparator, own.Policy.KeySeparator) {
+				continue
+			}
+			room--
 		}
+		k.Override, k.PausedUntil = cmp.Or(had.Override, k.Override), max(had.PausedUntil, k.PausedUntil)
 		rec.Add(&state.FlowKeySet{FlowRef: to, Key: key, FlowKey: k})
 	}
 	rec.Add(&state.FlowGone{FlowRef: from.Ref()})

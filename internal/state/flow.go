@@ -158,3 +158,6 @@ func (f *Flow) setKey(key string, k FlowKey) {
 
 // Ref returns the name of the flow in events.
 func (f *Flow) Ref() FlowRef { return FlowRef{f.Queue.ID, f.Group} }
+
+// MaxFlowKeys bounds the keys of one policy that have an override or a pause (FL12).
+const MaxFlowKeys = 100_000

@@ -232,8 +232,8 @@ func (t *treeReader) flow(of member, queue string) *flowSetup {
 	})
 	named := t.members(of)
 	f.keepsPolicy = len(named) == 1 && named[0].name == "overrides"
-	if len(overrides) > admin.MaxFlowKeys {
-		t.fail(of, "it has more than %d overrides", admin.MaxFlowKeys)
+	if len(overrides) > state.MaxFlowKeys {
+		t.fail(of, "it has more than %d overrides", state.MaxFlowKeys)
 	}
 	policy := state.FlowPolicy{KeySeparator: f.KeySeparator, Concurrency: f.Concurrency, Rate: state.FlowRate(f.Rate)}
 	t.check(of, admin.CompleteFlow(&policy))

@@ -13,9 +13,6 @@ import (
 	"queend/internal/state"
 )
 
-// MaxFlowKeys bounds the keys of one policy that have an override or a pause (FL12).
-const MaxFlowKeys = 100_000
-
 var errTooManyKeys = engine.Refuse(engine.CodeTooManyOverrides, "a flow policy may have 100000 keys with an override or a pause")
 
 // keyStep is how many keys one hold of the lock lists or changes.
@@ -86,7 +83,7 @@ func (svc *Service) changeKey(ctx context.Context, at FlowTarget, key string, ch
 		rec, next := svc.engine.Begin(), f.Key(key)
 		change(&next, rec.Timestamp)
 		if next != f.Key(key) {
-			if f.Key(key) == (state.FlowKey{}) && f.KeyCount() >= MaxFlowKeys {
+			if f.Key(key) == (state.FlowKey{}) && f.KeyCount() >= state.MaxFlowKeys {
 				return errTooManyKeys
 			}
 			if next.Override != f.Key(key).Override {

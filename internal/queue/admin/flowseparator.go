@@ -21,7 +21,7 @@ func (svc *Service) checkSeparator(f *state.Flow, next *state.FlowPolicy) error 
 	svc.engine.CatchUp()
 	var names []string
 	now := svc.engine.Now()
-	for _, key := range f.KeysFrom("", MaxFlowKeys) {
+	for _, key := range f.KeysFrom("", state.MaxFlowKeys) {
 		k := f.Key(key)
 		isSet := k.Override != (state.KeyLimits{}) || k.PausedUntil > now
 		if !isSet || state.KeyOutlasts(key, f.Policy.KeySeparator, next.KeySeparator) {

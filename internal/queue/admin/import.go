@@ -473,7 +473,7 @@ func (p *importPlan) flowKeys(keys []ImportFlowKey) error {
 		}
 		if f.Key(k.Key) == (state.FlowKey{}) {
 			added[f]++
-			if f.KeyCount()+added[f] > MaxFlowKeys {
+			if f.KeyCount()+added[f] > state.MaxFlowKeys {
 				return errTooManyKeys
 			}
 		}

@@ -340,7 +340,8 @@ func (p *PushPlan) Finish() {
 	}
 }
 
-// RecordSize estimates the plan's size in a record, erring high.
+// RecordSize estimates the plan's size in a record. It errs high, except for new queues and the hidden partitions of
+// timers.
 func (p *PushPlan) RecordSize() int {
 	size := 64
 	for _, tg := range p.targets.all {
