@@ -214,13 +214,15 @@ func (r *jobRun) transaction() {
 	if !valid {
 		return
 	}
-	wasRunning := slices.ContainsFunc(r.unfinished(next.name()), r.running)
+	wereRunning := those(r.unfinished(next.name()), r.running)
 	for i, a := range acks {
 		r.applyAck(&a, got.Results[1+i].DLQ)
 	}
 	r.endBatches(ended, acks)
 	isEnded := len(r.groups) == 1 && len(r.unfinished(next.name())) == 0
-	next.follows = wasRunning && !isEnded
+	if !isEnded {
+		next.follows = wereRunning
+	}
 	r.accept(next, false, got.Results[0].MessageID, got.Results[0].Partition)
 }
 

@@ -90,10 +90,13 @@ func (r *jobRun) verifyCopies(target *harness, g *jobGroup) error {
 
 // mayChangeInImport reports whether the manual leaves open what becomes of a job.
 func (r *jobRun) mayChangeInImport(original *job.Job, t *task) bool {
+	isEnding := original.State == running && t != nil && t.cancelledAt() != 0
 	switch {
 	case original.State == unknown:
 		return true
-	case original.CancelRequested && len(withName(r.scheduled, t.root().name())) > 0: // it ends, so the id passes on
+	case isEnding && !original.CancelRequested: // it is replaced, and an import does not move its lease
+		return true
+	case isEnding && len(withName(r.scheduled, t.root().name())) > 0: // it ends, so the id passes on
 		return true
 	case t == nil:
 		return original.State == skipped && original.Offset == queend.NoOffset

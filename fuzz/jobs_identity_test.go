@@ -21,9 +21,9 @@ import (
 type modelTimer struct {
 	timerKey string
 	due      int64
-	waitsBy  int64 // it has met an unfinished job, and looks again by then
-	isPushed bool  // by a delayed push, or one that replaces a running job
-	follows  bool  // the job with its id was running when its transaction began
+	waitsBy  int64   // it has met an unfinished job, and looks again by then
+	isPushed bool    // by a delayed push, or one that replaces a running job
+	follows  []*task // those with its id that were running when its transaction began
 }
 
 // maxFollowDelay is how long a timer may take to notice that the job before it is finished.
@@ -140,13 +140,12 @@ func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 	n := by.name()
 	r.scheduled = slices.DeleteFunc(r.scheduled, func(j *modelJob) bool { return j.name() == n })
 	earlier := r.unfinished(n)
-	if by.follows || slices.ContainsFunc(earlier, r.running) {
-		return true
+	for _, t := range slices.Concat(earlier, by.follows) {
+		if t.cancels[""] == 0 && !t.removed {
+			t.cancels[""], t.isReplaced = r.now, true
+		}
 	}
-	for _, t := range earlier {
-		t.cancels[""] = cmp.Or(t.cancels[""], r.now)
-	}
-	return false
+	return len(by.follows) > 0 || slices.ContainsFunc(earlier, r.running)
 }
 
 // cancelTimer ends a job that has never been a message.

@@ -27,11 +27,25 @@ func (t *task) cancelledAt() int64 {
 	return min(cmp.Or(all, own), cmp.Or(own, all))
 }
 
+// mustStop reports whether the worker of a job is asked to stop, which a replacement alone does not do (J11).
+func (t *task) mustStop() bool {
+	isAskedForAll := t.cancels[""] != 0 && !t.isReplaced
+	return isAskedForAll || t.cancels[t.group.name] != 0
+}
+
+// noteCancel applies a request to cancel a message, which takes the place of the cancel by a replacement.
+func (j *modelJob) noteCancel(group string, now int64) {
+	if group == "" && j.isReplaced {
+		j.cancels[""], j.isReplaced = now, false
+	}
+	j.cancels[group] = cmp.Or(j.cancels[group], now)
+}
+
 func (m *jobModel) factsOf(t *task) facts {
 	f := facts{
 		archive: *m.archive, partition: t.partition, offset: t.offset, pushed: t.pushed, registered: t.group.registered,
 		cancelledAt: t.cancelledAt(), removed: t.removed, hasExpired: t.expires <= m.now,
-		oldUntil: m.now - retentionOf(m.keepResults),
+		oldUntil: m.now - retentionOf(m.keepResults), mayGoOn: !t.mustStop(),
 	}
 	for _, l := range m.letters {
 		if l.life == t.life {
@@ -227,7 +241,7 @@ func (r *jobRun) cancel() {
 // cancelMessage cancels an unfinished job for a group, or for all, with the messages that it had before a replay.
 func (r *jobRun) cancelMessage(t *task, group string) {
 	for _, j := range those(r.jobs, func(j *modelJob) bool { return r.isEarlier(t, j) }) {
-		j.cancels[group] = cmp.Or(j.cancels[group], r.now)
+		j.noteCancel(group, r.now)
 	}
 	if t.expires <= r.now && !t.removed { // other groups find it expired
 		group = t.group.name
@@ -235,7 +249,7 @@ func (r *jobRun) cancelMessage(t *task, group string) {
 	if t.removed && t.life.end.state != cancelled { // but running, so that it has an end already
 		t.life.finish(r.now, cancelled)
 	}
-	t.cancels[group] = cmp.Or(t.cancels[group], r.now)
+	t.noteCancel(group, r.now)
 }
 
 // isEarlier reports whether a message is another one of the job of a task, and retained.
@@ -339,7 +353,7 @@ func (r *jobRun) report() {
 			continue
 		}
 		r.must(err)
-		r.require(isCancelled == (d.cancelledAt() != 0), "J6: the progress of %v is told %t", d.task, isCancelled)
+		r.require(isCancelled == d.mustStop(), "J6: the progress of %v is told %t", d.task, isCancelled)
 		d.life.progress, d.life.reporter, d.life.reportedAt = text, d.under, r.now
 		if r.reuses {
 			r.writeLog(d, report)
@@ -395,6 +409,6 @@ func (r *jobRun) verifyRenewal(got *consume.Renewal, lease queend.ID) {
 		told = append(told, job.TxnID)
 	}
 	slices.Sort(told)
-	want := txnIDsOf(r.tasks(func(t *task) bool { return r.holds(t, lease) && t.cancelledAt() != 0 }))
+	want := txnIDsOf(r.tasks(func(t *task) bool { return r.holds(t, lease) && t.mustStop() }))
 	r.require(slices.Equal(told, want), "J6: the renewal names %q, want %q", told, want)
 }

@@ -79,6 +79,7 @@ type facts struct {
 	registered  int64 // when its group was
 	oldUntil    int64 // the retention of the ends until then is over
 	cancelledAt int64
+	mayGoOn     bool        // in spite of that cancel, which is that of a replacement
 	lease       queend.ID   // that holds it
 	stages      []job.State // if it is pending
 	filedAs     job.State   // if it has a dead letter
@@ -317,7 +318,7 @@ func (l *life) verifyValues(f *facts, got *job.Job) error {
 	case mayBeLost:
 		progress = append(progress, "")
 	}
-	switch wantsCancel := got.State == running && f.cancelledAt != 0; {
+	switch wantsCancel := got.State == running && f.cancelledAt != 0 && !f.mayGoOn; {
 	case !slices.Contains(results, string(got.Result)):
 		return fmt.Errorf("J4: the result is %q, want one of %q", got.Result, results)
 	case !slices.Contains(progress, string(got.Progress)):

@@ -152,20 +152,68 @@ func TestJ11_ReplaceLeavesOnlyTheNewestVersion(t *testing.T) {
 	}
 }
 
-func TestJ11_ReplaceRunsAfterARunningJobAndItsRetries(t *testing.T) {
-	r := newPoolRig(t, "leaseTime=600", "retryLimit=1")
+func TestJ11_ReplaceWaitsForTheRunningAttemptAndNoOther(t *testing.T) {
+	for _, end := range []string{"completed", "failed", "retry", "dlq", "lost"} {
+		t.Run(end, func(t *testing.T) {
+			r := newPoolRig(t, "leaseTime=600", "retryLimit=1")
+			r.wantStatuses("queued", version("1"))
+			running := r.pop(1).want("a")
+			r.wantStatuses("scheduled scheduled", version("2", "replace"), version("3", "replace"))
+			r.fireAfter(state.Minute)
+			r.runAll("")
+			assert.Assert(t, !r.job("a").CancelRequested)
+			if end == "lost" {
+				r.pass(10 * state.Minute)
+			} else {
+				running.settleJobs(end)
+			}
+			r.reopen()
+			r.runAll("") // the timer has not looked again yet
+			r.states("a=scheduled")
+			r.fireAfter(10 * state.Second)
+			r.runAll("3")
+			r.lastingStates("a=completed")
+			counts, err := r.b.Jobs.Count(t.Context(), scopeOfQ(""))
+			r.must(err)
+			assert.Equal(t, counts.Jobs[job.Failed], int64(0))
+		})
+	}
+}
+
+func TestJ11_ADelayedReplacementEndsTheRetriesBeforeItIsDue(t *testing.T) {
+	r := newPoolRig(t, "leaseTime=600")
 	r.wantStatuses("queued", version("1"))
 	running := r.pop(1).want("a")
-	r.wantStatuses("scheduled scheduled", version("2", "replace"), version("3", "replace"))
+	r.wantStatuses("scheduled", version("2", "later", "replace"))
+	running.settleJobs("failed")
 	r.fireAfter(state.Minute)
 	r.runAll("")
+	r.fireAfter(state.Hour)
+	r.runAll("2")
+}
+
+func TestJ11_ATimerThatFollowsWaitsForTheRetries(t *testing.T) {
+	r := newPoolRig(t, "leaseTime=600")
+	r.wantStatuses("queued", version("1"))
+	running := r.pop(1).want("a")
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("a"), Payload: []byte("2"), Follow: true})
 	running.settleJobs("failed")
-	r.reopen()
 	r.fireAfter(state.Minute)
 	r.runAll("1")
-	r.states("a=scheduled")
 	r.fireAfter(10 * state.Second)
-	r.runAll("3")
+	r.runAll("2")
+}
+
+func TestJ11_OnlyACancelAsksTheWorkerOfAReplacedJobToStop(t *testing.T) {
+	for _, group := range []string{"", state.QueueMode} {
+		r := newPoolRig(t, "leaseTime=600")
+		r.wantStatuses("queued", version("1"))
+		r.pop(1).want("a")
+		r.wantStatuses("scheduled", version("2", "replace"))
+		assert.Assert(t, r.cancel(group, "a")[0].CancelRequested)
+		r.wantStatuses("scheduled", version("3", "replace"))
+		assert.Assert(t, r.job("a").CancelRequested)
+	}
 }
 
 func TestJ11_ReplaceNeedsAnIDAndAJobQueue(t *testing.T) {

@@ -229,7 +229,7 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 // wasAskedToCancel is also true of a job whose worker has completed it in spite of a cancel.
 func (x *runEnder) wasAskedToCancel(v *status) bool {
 	p := x.State.Partitions.Peek(v.subject.At.Partition)
-	return p != nil && v.group != nil && x.State.IsCancelled(p, v.group, v.subject.At.Offset)
+	return p != nil && v.group != nil && outcome.MustStop(x.State, p, v.group, v.subject.At.Offset)
 }
 
 // removeOrphanedTimer adds the removal of a suspended job or a delayed child whose queue has been deleted.

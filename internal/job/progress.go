@@ -54,7 +54,7 @@ func (svc *Service) changeHeld(
 		if err != nil || !r.Ready {
 			return err
 		}
-		cancelled = r.State.IsCancelled(held.Partition, held.Group, held.offset)
+		cancelled = outcome.MustStop(r.State, held.Partition, held.Group, held.offset)
 		return change(r, held)
 	})
 	return cancelled, cmp.Or(svc.engine.AwaitAll(ctx), err)

@@ -92,9 +92,9 @@ func (r *reader) addPending(v *status, p *state.Partition, job *state.JobState) 
 	if !running || progress.ID == job.Lease { // an attempt does not inherit progress
 		v.Progress = []byte(progress.Value)
 	}
-	cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset)
 	if running {
-		v.State, v.LeaseExpiresAt, v.CancelRequested, v.changes = Running, job.Until, cancelled, job.Until
+		v.State, v.LeaseExpiresAt, v.changes = Running, job.Until, job.Until
+		v.CancelRequested = outcome.MustStop(r.State, p, v.group, v.subject.At.Offset)
 		return
 	}
 	if job.Unacked {
@@ -105,7 +105,7 @@ func (r *reader) addPending(v *status, p *state.Partition, job *state.JobState) 
 		m, _ := r.message(p, v.Offset)
 		expiry = state.Expiry(&m)
 	}
-	switch {
+	switch cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset); {
 	case cancelled:
 		v.State, v.EndedAt = Cancelled, cancel.Time
 		if job.Unacked { // it may have run on until its lease ended

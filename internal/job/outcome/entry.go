@@ -141,6 +141,17 @@ func CancelledBy(annotation *state.JobAnnotation, p *state.Partition, job *state
 // Replaced is the value of a cancellation whose job has given its id to a newer version (J11).
 const Replaced = "replaced"
 
+// MustStop reports whether the worker of a message is asked to stop (J6). A replacement cancels the message without
+// asking that, because edits that come faster than an attempt takes would otherwise let none complete.
+func MustStop(s *state.State, p *state.Partition, g *state.Group, off queend.Offset) bool {
+	annotation, found := s.CancelOf(p, g, off)
+	if found && annotation.Value == Replaced { // it is for all groups, and hides a cancel for this one
+		annotation.Group = g.Name
+		_, found = s.JobAnnotation(annotation.AnnotationKey)
+	}
+	return found
+}
+
 // LeadsBack reports whether the entry is the link of a replay's new message.
 func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
 

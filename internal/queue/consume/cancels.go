@@ -58,7 +58,8 @@ func (svc *Service) appendCancelled(all []CancelledJob, part leasePart) []Cancel
 	}
 	for from, end := range delivery.LeasedRanges(part.GroupPartition, part.lease, svc.engine.Now()) {
 		for annotation := range svc.state.Cancels(p, part.Group, from, end) {
-			if off := annotation.At.Offset; !part.cursor.IsDone(off) {
+			off := annotation.At.Offset
+			if !part.cursor.IsDone(off) && outcome.MustStop(svc.state, p, part.Group, off) {
 				all = append(all, CancelledJob{part.kind.partitionID(p, off, annotation.TxnID), annotation.TxnID})
 			}
 		}

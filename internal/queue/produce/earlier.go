@@ -214,14 +214,11 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 	return false
 }
 
-// keepWhatItReplaces leaves a running job alone, and all that an earlier item of the request has dealt with.
+// keepWhatItReplaces leaves out all that an earlier item of the request has dealt with.
 func (e *earlier) keepWhatItReplaces() {
 	e.follows = e.message.Stage == outcome.Running
 	if e.planned.target != nil && e.planned.item().Replace {
 		e.timers, e.message = nil, outcome.Unfinished{}
-	}
-	if e.follows {
-		e.message = outcome.Unfinished{}
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"queend/internal/state"
 )
 
-// An item with Replace is the newest version of its job (J11). It removes the timers of that, and cancels a message
-// that is not running. Beside one that is, it becomes a timer that follows it.
+// An item with Replace is the newest version of its job (J11). It removes the timers of that, and cancels its
+// message. A running attempt may still complete (see outcome.MustStop), so the item becomes a timer that follows it.
 
 // checkReplace refuses an item that cannot replace a job. The caller holds the lock.
 func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
@@ -88,6 +88,9 @@ func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
 // cancel leaves it to a claim to pass the message, because the record may change the cursors of its partition too.
 func (p *PushPlan) cancel(tg *target, at state.Address, txn []byte) {
 	key := state.AnnotationKey{Kind: state.Cancellation, Queue: tg.queue.id, At: at}
+	if _, exists := p.svc.state.JobAnnotation(key); exists { // or a request to stop would be withdrawn
+		return
+	}
 	annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp, TxnID: string(txn)}
 	annotation.Value = outcome.Replaced
 	p.rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
