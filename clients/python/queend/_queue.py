@@ -53,6 +53,11 @@ class JobStatus(Generic[R]):
     partition: str | None
     queue: str
     group: str
+    created_at: str | None  # in ISO 8601, like the other times
+    started_at: str | None
+    next_attempt_at: str | None
+    ended_at: str | None
+    timer_key: str | None  # of a scheduled job
     history: tuple[JobAttempt, ...]  # its last attempts, the oldest first, if the call has asked for them
 
 
@@ -216,6 +221,11 @@ def status_of(job: _wire.Job) -> JobStatus[Any]:
         partition=job.get("partition"),
         queue=job["queue"],
         group=job["group"],
+        created_at=job.get("createdAt"),
+        started_at=job.get("startedAt"),
+        next_attempt_at=job.get("nextAttemptAt"),
+        ended_at=job.get("endedAt"),
+        timer_key=job.get("timerKey"),
         history=tuple(map(_attempt_of, job.get("history", ()))),
     )
 

@@ -75,6 +75,11 @@ class Job(TypedDict, total=False):
     progress: Any
     result: Any
     incomplete: bool
+    createdAt: str
+    startedAt: str
+    nextAttemptAt: str
+    endedAt: str
+    timerKey: str
     deadLetterId: str
     history: list[JobAttempt]
 

@@ -55,6 +55,21 @@ def test_all_dead_letters_that_match_are_retried_or_deleted(jobs, dead):
             call("00000000-0000-0000-0000-000000000000")
 
 
+def test_a_status_has_its_times(queend_broker, jobs):
+    handle = jobs.push(1)
+    queend_broker.drain(jobs.worker(lambda job: job.data))
+    done = handle.status()
+    assert done.created_at <= done.started_at <= done.ended_at
+    assert (done.next_attempt_at, done.timer_key) == (None, None)
+
+    jobs.schedule("nightly", 1, cron="0 3 * * *")
+    (run,) = jobs.list_jobs("scheduled")
+    assert (run.timer_key, run.started_at, run.ended_at) == ("nightly", None, None)
+    assert run.next_attempt_at.endswith("T03:00:00.000Z")
+    with pytest.raises(queend.Conflict):
+        jobs.job(run.id).retry()
+
+
 def test_a_job_is_retried_or_deleted(jobs, dead):
     assert dead[0].retry().state == "waiting"
     for call in (dead[0].retry, dead[0].delete):
