@@ -1,6 +1,7 @@
 package data
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -23,9 +24,8 @@ func ackBothWays(t *testing.T, text string) (common bool) {
 	common = decodeCommonAck(&short, &got, &consume.AckItem{Partition: "p", Lease: "l"})
 	if common {
 		var long jsonscan.Scanner
-		if long, err = jsonscan.New([]byte(strings.Replace(text, "{", "{ ", 1))); err == nil {
-			err = decodeAck(&long, httpx.Place{}, &want, &consume.AckItem{}, &ackCall{})
-		}
+		long, err = jsonscan.New([]byte(strings.Replace(text, "{", "{ ", 1)))
+		err = errors.Join(err, decodeAck(&long, httpx.Place{}, &want, &consume.AckItem{}, &ackCall{}))
 	}
 	if err != nil || !reflect.DeepEqual(got, want) || reflect.DeepEqual(short, start) == common {
 		t.Fatalf("%q: decodeCommonAck gives %+v, want %+v, %v", text, got, want, err)

@@ -275,13 +275,14 @@ func (rd *popReader) readsNeighbours() bool {
 	var previous queend.PartitionID
 	reads, neighbours := 0, 0
 	for _, c := range rd.pop.picker.picked {
-		if id := c.partition.ID; c.awaitsRead() {
-			reads++
-			if previous < id && id <= previous+neighbourDistance {
-				neighbours++
-			}
-			previous = id
+		if !c.awaitsRead() {
+			continue
 		}
+		reads++
+		if id := c.partition.ID; previous < id && id <= previous+neighbourDistance {
+			neighbours++
+		}
+		previous = c.partition.ID
 	}
 	return neighbours >= max(reads/2, fewestNeighbours)
 }
