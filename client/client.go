@@ -272,7 +272,7 @@ func (r response) outcome(method, path string, unanswered error) (wait time.Dura
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
 	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" ||
 		failure.Code == codeStorageUnavailable || strings.HasSuffix(failure.Reason, "no_leader") {
-		seconds, _ := strconv.Atoi(r.header.Get("Retry-After"))
+		seconds, _ := strconv.Atoi(r.header.Get("Retry-After")) //nolint:errcheck // without a number it waits the least
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}
 	return wait, failure
