@@ -287,6 +287,21 @@ func TestJ11_ADeadLetterIsNotReplayedBesideAnotherJobWithItsID(t *testing.T) {
 	assert.Equal(t, string(r.job("a").Payload), "1")
 }
 
+func TestJ11_ARetryIsRefusedWhileAnotherJobHasTheID(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.pop(1).settleJobs("dlq")
+	replayed := string(r.retryJob("a").Current.ID)
+	r.pop(1).settleJobs("dlq")
+	r.pass(2 * state.Second)
+	r.wantStatuses("queued", version("2"))
+	_, err := r.b.Jobs.Retry(t.Context(), scopeOfQ(""), refOf(replayed), nil)
+	r.wantCode(err, engine.CodeConflict)
+	r.runAll("2")
+	r.retryJob(replayed)
+	r.runAll("1")
+}
+
 func TestJ11_ATransactionMayPushTheIDOfTheJobThatItCompletes(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
 	r.wantStatuses("queued", version("1"))

@@ -102,7 +102,10 @@ func (r *reader) revive(v *status, producer *string, edit func(*state.Run) error
 		return ignoreGone(err)
 	case !v.DeadLetter.IsZero():
 		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0, EditRun: edit}
-		_, err := r.svc.deadLetters.ReplayByID(r.ctx, r.scope.Tenant, v.DeadLetter, to, producer)
+		replayed, err := r.svc.deadLetters.ReplayByID(r.ctx, r.scope.Tenant, v.DeadLetter, to, producer)
+		if err == nil && replayed.Duplicate {
+			return conflict("another job has the id %.200q; retry this one when that has ended", replayed.Push.TxnID)
+		}
 		return ignoreGone(err)
 	case v.State == Failed:
 		return conflict("the job has failed, but has no dead letter to replay")
