@@ -287,6 +287,29 @@ func TestJ11_ADeadLetterIsNotReplayedBesideAnotherJobWithItsID(t *testing.T) {
 	assert.Equal(t, string(r.job("a").Payload), "1")
 }
 
+func TestJ11_ADeadLetterIsNotReplayedBesideTheReplayOfAnotherJobWithItsID(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	var letters []queend.ID
+	for _, payload := range []string{"1", "2"} {
+		r.wantStatuses("queued", version(payload))
+		r.pop(1).settleJobs("dlq")
+		letters = append(letters, r.job("a").DeadLetter)
+		r.pass(2 * state.Second)
+	}
+	replay := func(letter queend.ID) bool {
+		out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letter, deadletter.ReplayTarget{}, nil)
+		r.must(err)
+		return !out.Duplicate
+	}
+	assert.Assert(t, replay(letters[0]))
+	assert.Assert(t, !replay(letters[1]))
+	r.lastingStates("a=waiting")
+	assert.Assert(t, !replay(letters[1]))
+	r.runAll("1")
+	assert.Assert(t, replay(letters[1]))
+	r.runAll("2")
+}
+
 func TestJ11_ARetryIsRefusedWhileAnotherJobHasTheID(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
 	r.wantStatuses("queued", version("1"))

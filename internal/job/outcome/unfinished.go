@@ -135,6 +135,23 @@ func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (r
 	return replay, exists
 }
 
+// HasRivalReplay reports whether another job with the id of a first one has an unfinished replay, in any group.
+func (r *Reader) HasRivalReplay(q *state.Queue, first Job) bool {
+	for _, p := range LinkPartitions(r.State, q) {
+		for link := range r.each(p, idKey(first.Home, first.ID), 0) {
+			if link.At != first.At && r.StageOf(link.To.At) != Over && !r.areCopies(q, link.Job, first) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// areCopies reports whether one of two messages was restored from the other.
+func (r *Reader) areCopies(q *state.Queue, a, b Job) bool {
+	return slices.ContainsFunc(r.Originals(q, a), b.IsAt) || slices.ContainsFunc(r.Originals(q, b), a.IsAt)
+}
+
 // MaxTimers bounds the timers with one id that Scheduled returns.
 const MaxTimers = 64
 

@@ -64,7 +64,7 @@ func (r *replay) isTaken(q *state.Queue, first outcome.Job) (taken, ready bool) 
 		return false, true
 	}
 	jobs := outcome.ReaderOf(r.svc.state, r.lookup, r.svc.engine.Now())
-	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0
+	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0 || jobs.HasRivalReplay(q, first)
 	for _, p := range r.svc.producer.Homes(q, first.Home, first.ID) {
 		other := jobs.FindUnfinished(p, first.ID, p.End)
 		if other.Stage != outcome.Over && other.At != first.At {
