@@ -259,7 +259,14 @@ func (m *jobModel) answers(g *jobGroup, n jobName) []answer {
 			next = append(next, answer{state: scheduled})
 		}
 	}
-	return named(holders, next, true)
+	all := named(holders, next, true)
+	// The replay for another group is not this group's job (J7), so it holds the id only during its retention (J5).
+	for i, j := range withName(m.jobs, n) {
+		if j.replayedAt <= m.archive.horizon {
+			holders[i].tookAt = max(j.pushed, holders[i].replayedAt)
+		}
+	}
+	return append(all, those(named(holders, next, true), func(a answer) bool { return !slices.Contains(all, a) })...)
 }
 
 // verifySearch checks that an id is enough to find its jobs, given those of each group in each pool (J1).

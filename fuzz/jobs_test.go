@@ -96,6 +96,19 @@ func TestAnImportKeepsReplaysAndDeadLetters(t *testing.T) {
 	}
 }
 
+// With these seeds, a replay once ran beside that of another job with its id (556), and a retry hid that it was refused
+// (788). In 565, an id returns to its last message for the groups that have not replayed an earlier one.
+func TestAReplayMeetsOtherJobsWithItsID(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{556, 565, 788} {
+		r := &jobRun{}
+		r.reuses = true
+		if err := r.run(seed, 75, true, erases(seed), func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // With these seeds, an id once led to an earlier job: beside an offloaded one, beside a cancelled one of the same
 // request, and once the name of a replay had expired. With the last two, a push missed an offloaded job.
 func TestAnIDLeadsToItsLastJob(t *testing.T) {
