@@ -310,6 +310,23 @@ func TestJ11_ADeadLetterIsNotReplayedBesideTheReplayOfAnotherJobWithItsID(t *tes
 	r.runAll("2")
 }
 
+func TestJ11_AReplayKeepsItsIDWhileAnyGroupHasNotFinishedIt(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "resultRetentionSeconds=5")
+	r.wantStatuses("queued", version("1"))
+	r.popFrom("slow", "").want("a").settleJobs("completed")
+	r.popFrom("fast", "").want("a").settleJobs("dlq")
+	letter := r.jobFor("fast", "a").DeadLetter
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letter, deadletter.ReplayTarget{}, nil)
+	r.must(err)
+	r.popFrom("fast", "").settleJobs("completed")
+	for range 3 {
+		r.idleFor(state.Hour)
+		r.wantStatuses("duplicate", version("2"))
+	}
+	r.popFrom("slow", "").settleJobs("completed")
+	r.wantStatuses("queued", version("3"))
+}
+
 func TestJ11_ARetryIsRefusedWhileAnotherJobHasTheID(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
 	r.wantStatuses("queued", version("1"))

@@ -222,6 +222,9 @@ func (r *reader) needsLink(owner *state.Group, groups []*state.Group, link *outc
 	if r.Find(owner, outcome.Replayed, link.Job, 0).Stored != link.Stored {
 		return false
 	}
+	if r.StageOf(link.To.At) != outcome.Over { // in any group, for which the id stays taken (J11)
+		return true
+	}
 	return slices.ContainsFunc(groups, func(g *state.Group) bool {
 		v := r.follow(g, r.subjectOf(link.To))
 		return v.State.unfinished() || v.ending.StoredAt != 0 || v.EndedAt != 0
