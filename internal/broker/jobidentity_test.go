@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -296,18 +297,21 @@ func TestJ11_ADeadLetterIsNotReplayedBesideTheReplayOfAnotherJobWithItsID(t *tes
 		letters = append(letters, r.job("a").DeadLetter)
 		r.pass(2 * state.Second)
 	}
-	replay := func(letter queend.ID) bool {
-		out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letter, deadletter.ReplayTarget{}, nil)
-		r.must(err)
-		return !out.Duplicate
-	}
-	assert.Assert(t, replay(letters[0]))
-	assert.Assert(t, !replay(letters[1]))
+	assert.Assert(t, r.isReplayed(letters[0]))
+	assert.Assert(t, !r.isReplayed(letters[1]))
 	r.lastingStates("a=waiting")
-	assert.Assert(t, !replay(letters[1]))
+	assert.Assert(t, !r.isReplayed(letters[1]))
 	r.runAll("1")
-	assert.Assert(t, replay(letters[1]))
+	assert.Assert(t, r.isReplayed(letters[1]))
 	r.runAll("2")
+}
+
+// isReplayed replays a dead letter, and reports whether that was no duplicate.
+func (r *rig) isReplayed(letter queend.ID) bool {
+	r.Helper()
+	out, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, letter, deadletter.ReplayTarget{}, nil)
+	r.must(err)
+	return !out.Duplicate
 }
 
 func TestJ11_AReplayKeepsItsIDWhileAnyGroupHasNotFinishedIt(t *testing.T) {
@@ -325,6 +329,33 @@ func TestJ11_AReplayKeepsItsIDWhileAnyGroupHasNotFinishedIt(t *testing.T) {
 	}
 	r.popFrom("slow", "").settleJobs("completed")
 	r.wantStatuses("queued", version("3"))
+}
+
+func TestJ11_TwoDeadLettersOfTimersWithOneIDAreNotReplayedTogether(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	e := r.b.Engine
+	var letters []queend.ID
+	for _, payload := range []string{"1", "2"} {
+		e.Locked(func() {
+			item := version(payload)
+			p, rec := r.b.Producer.EnsurePartition(state.DefaultTenant, &item), e.Begin()
+			letter := deadletter.Entry{Failure: deadletter.Failure{At: queend.NoOffset}}
+			letter.Message.Offset, letter.Message.TxnID = queend.NoOffset, item.TxnID
+			letter.Message.Payload = item.Payload
+			r.b.DeadLetters.FileTimer(rec, p, &letter)
+			e.Commit(rec)
+			for id := range e.State.DeadLetters {
+				if !slices.Contains(letters, id) {
+					letters = append(letters, id)
+				}
+			}
+		})
+	}
+	assert.Assert(t, r.isReplayed(letters[0]))
+	assert.Assert(t, !r.isReplayed(letters[1]))
+	r.runAll("1")
+	assert.Assert(t, r.isReplayed(letters[1]))
+	r.runAll("2")
 }
 
 func TestJ11_ARetryIsRefusedWhileAnotherJobHasTheID(t *testing.T) {

@@ -135,11 +135,14 @@ func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (r
 	return replay, exists
 }
 
-// HasRivalReplay reports whether another job with the id of a first one has an unfinished replay, in any group.
-func (r *Reader) HasRivalReplay(q *state.Queue, first Job) bool {
+// HasRivalReplay reports whether another job with the id of a first one has an unfinished replay, in any group. own
+// is the latest message of the first. The dead letters of timers all begin Nowhere, so only that tells them apart.
+func (r *Reader) HasRivalReplay(q *state.Queue, own, first Job) bool {
 	for _, p := range LinkPartitions(r.State, q) {
 		for link := range r.each(p, idKey(first.Home, first.ID), 0) {
-			if link.At != first.At && r.StageOf(link.To.At) != Over && !r.areCopies(q, link.Job, first) {
+			isOtherTimer := first.At == Nowhere && link.To.At != own.At
+			isOther := link.At != first.At || isOtherTimer
+			if isOther && r.StageOf(link.To.At) != Over && !r.areCopies(q, link.Job, first) {
 				return true
 			}
 		}

@@ -59,12 +59,12 @@ func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, ready bool) 
 }
 
 // isTaken reports whether another job of a job queue has the id of a first one, and is unfinished (J11).
-func (r *replay) isTaken(q *state.Queue, first outcome.Job) (taken, ready bool) {
+func (r *replay) isTaken(q *state.Queue, own, first outcome.Job) (taken, ready bool) {
 	if !q.Options.HasUniqueJobs() {
 		return false, true
 	}
 	jobs := outcome.ReaderOf(r.svc.state, r.lookup, r.svc.engine.Now())
-	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0 || jobs.HasRivalReplay(q, first)
+	taken = len(jobs.Scheduled(q.QueueKey, first.Home, first.ID)) > 0 || jobs.HasRivalReplay(q, own, first)
 	for _, p := range r.svc.producer.Homes(q, first.Home, first.ID) {
 		other := jobs.FindUnfinished(p, first.ID, p.End)
 		if other.Stage != outcome.Over && other.At != first.At {

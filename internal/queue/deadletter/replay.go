@@ -300,7 +300,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 		var ready bool
 		own, first, ready = r.findFirst(g)
 		if ready {
-			r.out.Duplicate, ready = r.isTaken(g.Queue, first)
+			r.out.Duplicate, ready = r.isTaken(g.Queue, own, first)
 		}
 		if !ready {
 			return replayRead, nil, nil
