@@ -107,7 +107,7 @@ func (b *Broker) checkMemory() {
 		c, s := &b.Engine.Config, b.Store.Stats()
 		use.Cached, use.CacheBound = b.Consumer.CacheBytes()
 		use.Cached += s.TailBytes + int64(s.FreshBytes+s.IDCacheBytes)
-		use.CacheBound += c.DedupCacheBytes + 2*c.MostTailBytes() // the tail may double while it is flushed
+		use.CacheBound += c.DedupCacheBytes + 2*c.TailBytes // the tail may double while it is flushed
 		use.Counted, use.Owed = b.delivery.BacklogBytes()
 		use.Counted += outside
 		return use

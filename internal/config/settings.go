@@ -153,7 +153,7 @@ var settings = []Setting{
 	{Name: "QUEEN_ENTRY_MAX_BYTES", Default: "100663296", Effect: "largest push to one partition, in bytes",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.EntryMaxBytes })},
 	{Name: "QUEEN_TAIL_MB", Default: "64",
-		Effect: "MiB for the tail, the messages not yet in segment files; can triple",
+		Effect: "memory for the tail, the messages not yet in segment files, in MiB",
 		set:    scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.TailBytes })},
 	{Name: "QUEEN_OPEN_JOBS_MB", Default: "1024", Effect: "memory for the jobs that run or wait for a retry, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.OpenJobsBytes })},

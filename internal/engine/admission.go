@@ -134,9 +134,9 @@ func (a *Admission) advance() {
 	}
 }
 
-// TailOver returns by how many bytes the tails exceed twice Engine.TailLimit.
+// TailOver returns by how many bytes the tails exceed twice Config.TailBytes.
 func (a *Admission) TailOver() int64 {
-	return max(a.engine.State.TailBytes.Load()-2*a.engine.TailLimit(), 0)
+	return max(a.engine.State.TailBytes.Load()-2*a.engine.Config.TailBytes, 0)
 }
 
 // AdmissionStats describe the write budget, in bytes.

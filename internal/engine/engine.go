@@ -48,8 +48,6 @@ type Engine struct {
 	Tasks     Tasks
 	Wheel     Wheel
 
-	revisited atomic.Int64 // see TailLimit
-
 	Meters  *Meters
 	Budget  cpuBudget
 	share   lockShare

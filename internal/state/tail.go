@@ -67,12 +67,6 @@ func (p *Partition) TailFrom() queend.Offset {
 	return p.Tail.From
 }
 
-// HasSeveralPushes reports whether the messages of the tail come from more than one record.
-func (t *Tail) HasSeveralPushes() bool {
-	n := len(t.pieces)
-	return n > 1 && t.pieces[0].time != t.pieces[n-1].time
-}
-
 // holds reports whether the message at off is in the tail.
 func (t Tail) holds(off queend.Offset) bool { return off >= t.From && off < t.End }
 

@@ -47,7 +47,6 @@
 //   - A join that falls behind slows writes down. Flushes can add short runs faster than one goroutine joins them,
 //     and each run takes memory. The surplus therefore counts against the write budget (internal/engine/joinlag.go).
 //     While it does, merges rest less, and the join gets every second turn.
-//   - Tails grow larger if that lengthens the runs of a flush (engine.Engine.TailLimit).
 //   - Files of one age stay together. While there is enough memory and disk space, a large merge spans at most a
 //     quarter of its messages' lifetime and leaves out what is about to expire, so that files expire whole
 //     (lifetime.go).

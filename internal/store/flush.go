@@ -89,7 +89,7 @@ func (fl *Flusher) TailGrew(p *state.Partition) {
 const newPartitionBytes = 1 << 10
 
 func (fl *Flusher) areTailsLarge() bool {
-	return fl.state.TailBytes.Load()+int64(fl.newTails)*newPartitionBytes > fl.engine.TailLimit()/2
+	return fl.state.TailBytes.Load()+int64(fl.newTails)*newPartitionBytes > fl.engine.Config.TailBytes/2
 }
 
 // RunIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
@@ -177,15 +177,11 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory
 	spans = make([]tailSpan, 0, len(list))
-	revisited := 0
 	for part := range slices.Chunk(list, snapshotStep) {
 		fl.engine.LockedFor(fl.task, func() {
 			for _, p := range fl.state.Partitions.GetAll(part) {
 				p.AwaitsFlush = false
 				if p.Tail != nil {
-					if p.Flushed > p.First && p.Tail.HasSeveralPushes() {
-						revisited++
-					}
 					spans = append(spans, tailSpan{
 						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: fl.store.IDIndex.indexed(p.Queue),
 						temporary: p.Tail.Bytes < shortTail && fl.flushedRecently(p),
@@ -197,7 +193,6 @@ func (fl *Flusher) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 			pacer.Rest(0)
 		}
 	}
-	fl.engine.NoteRevisited(revisited)
 	// A file that is too large to be merged must be compressed now, unless its runs are so short that little would be
 	// saved. Those are left to a join, which comes if the load goes on.
 	var total int64

@@ -98,8 +98,8 @@ func (p *Pacer) yield() {
 }
 
 // headroom scales the rests. It is 1 up to the tail size that triggers a flush, and falls to 0 at
-// Engine.TailLimit, so that pushes never wait for a flush that is resting.
+// Config.TailBytes, so that pushes never wait for a flush that is resting.
 func (s *Store) headroom() float64 {
 	tail := s.state.TailBytes.Load()
-	return min(max(2-2*float64(tail)/float64(s.engine.TailLimit()), 0), 1)
+	return min(max(2-2*float64(tail)/float64(s.engine.Config.TailBytes), 0), 1)
 }
