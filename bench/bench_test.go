@@ -160,7 +160,7 @@ func TestTheSustainedRateIsFoundAndThenExceeded(t *testing.T) {
 }
 
 func TestRowsOfOrdersMeasureEveryTarget(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "orders,orders-churn,orders-limit", "-before", benchtest.Binary)
+	out := bench(t, "run", "-quick", "-rows", "orders,orders-churn,orders-limit")
 	if strings.Contains(out, "| not known |") {
 		t.Errorf("a target is not measured:\n%s", out)
 	}

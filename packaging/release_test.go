@@ -64,7 +64,7 @@ func run(t *testing.T, dir string, command ...string) string {
 
 func TestAReleaseIsWhole(t *testing.T) {
 	dist := release(t)
-	want := []string{"queend-0.4.0.tgz", "queend-0.4.0-py3-none-any.whl"}
+	want := []string{"queend-0.5.0.tgz", "queend-0.5.0-py3-none-any.whl"}
 	for target := range strings.FieldsSeq(*targets) {
 		system, arch, _ := strings.Cut(target, "/")
 		name := "queend-" + system + "-" + arch

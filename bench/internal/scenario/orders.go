@@ -19,7 +19,7 @@ const orderStep = 50_000
 
 // runOrders fills each broker with its finished orders, and then compares the CPU time of messages and of counts.
 func runOrders(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
-	var all, compared []*contender
+	var all []*contender
 	defer func() {
 		for _, s := range all {
 			s.release()
@@ -37,13 +37,8 @@ func runOrders(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result
 		if err != nil {
 			return nil, err
 		}
-		if e.System == peers.BeforeName {
-			s.Rounds = []load.Metrics{s.overall} // it takes no turns, and a result needs a round
-		} else {
-			compared = append(compared, s)
-		}
 	}
-	err := r.compareBesideOrders(ctx, f, compared)
+	err := r.compareBesideOrders(ctx, f, all)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +63,6 @@ func (r *runner) fillOrders(ctx context.Context, s *contender) error {
 	for _, name := range []string{"rss", "rested_rss", "loaded_rss"} {
 		full[name+"_bytes_per_further_order"] = load.Round4((full[name+"_mb"] - half[name+"_mb"]) * (1 << 20) / further)
 	}
-	full["boot_us_per_order"] = load.Round4(full["boot_s"] * 1e6 / full["orders"])
 	s.overall = full
 	return s.Server().Pause()
 }
