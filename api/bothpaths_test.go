@@ -297,6 +297,8 @@ func fuzzBothPaths(f *testing.F, secure *tls.Config) {
 		strings.ReplaceAll(pop, "\r\n", "\n") + push, strings.Replace(pop, "\r\n", "\n", 1),
 		strings.Replace(push, "Host: x", "Host: [x", 1), strings.Replace(pop, "Host: x\r\n", "", 1),
 		strings.Replace(pop, "/api", "http://y/api", 1), strings.Replace(pop, "GET", "HEAD", 1),
+		strings.Replace(pop, "/api", "http:///api", 1), strings.Replace(pop, "/api", "http://user@y/api", 1),
+		strings.Replace(pop, "Host: x", "Host: user@x", 1),
 		strings.Replace(push, "1.1", "1.0", 1), request11("GET", "/api/v1/pop/queue/%zz", ""),
 		request11("GET", "/api/v1/pop/queue/q", "{}", "Content-Length: 2") + push,
 		request11("HEAD", "/api/v1/kv/n/k", "") + push,

@@ -248,6 +248,10 @@ func (e *FastPath) read(head []byte) *httpx.Request {
 	if length := header.ContentLength(); length == transport.ChunkedLength || length > e.maxBytes {
 		return nil
 	}
+	// Only the server of fasthttp checks the host in an absolute target, and rejects a user name.
+	if !bytes.HasPrefix(header.RequestURI(), []byte("/")) || bytes.ContainsRune(header.Host(), '@') {
+		return nil
+	}
 	// ctx.URI would parse the target itself and hide the error, to which fasthttp responds 400.
 	e.ctx.Request.SetURI(&noURI)
 	if e.ctx.URI().Parse(header.Host(), header.RequestURI()) != nil {
