@@ -43,7 +43,9 @@ spec:
   podManagementPolicy: Parallel # one pod alone never becomes ready
   # With Parallel, a rolling update stops the last pod even while the first is down, which loses the majority.
   # Evict the pods instead, as the manual shows: an eviction obeys the disruption budget.
-  updateStrategy: {type: OnDelete}
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from an existing StatefulSet, which would reject the change
   selector:
     matchLabels: {app.kubernetes.io/name: queend}
   template:
