@@ -14,13 +14,14 @@ type modelRun struct {
 	state     job.State
 	payload   string
 	gone      bool // with its queue
-	purged    bool
+	purged    bool // its last message is removed
 
-	due        int64 // when it stops being scheduled or suspended, or its lease ends; 0 means never
-	expires    int64 // or 0
-	deadLetter bool
-	suspect    bool // it has lost a lease (A3)
-	cancelled  bool // which its descendants then are too
+	due          int64 // when it stops being scheduled or suspended, or its lease ends; 0 means never
+	expires      int64 // or 0
+	deadLetter   bool
+	suspect      bool // it has lost a lease (A3)
+	cancelled    bool // which its descendants then are too
+	wasCancelled bool // which holds for a new group, even if its worker has completed it (J6)
 
 	entries                                      []journal.Entry
 	written, generation, events, children, ended int64
@@ -44,6 +45,12 @@ func (j *modelRun) isDeliverable() bool { return j.state == job.Waiting || j.sta
 func (j *modelRun) isRunning() bool { return j.state == job.Running }
 
 func (j *modelRun) hasJournal() bool { return len(j.entries) > 0 || j.generation > 0 }
+
+// isReplayed reports whether a new group must get the job (WF5).
+func (j *modelRun) isReplayed() bool {
+	isEnded := j.state == job.Completed || j.state == job.Failed
+	return isEnded && j.hasJournal() && !j.purged && !j.wasCancelled && j.expires == 0
+}
 
 func (m *runModel) where(holds func(*modelRun) bool) (some []*modelRun) {
 	for _, j := range m.runs {
@@ -83,7 +90,7 @@ func (j *modelRun) cancel() {
 	if j.state.Final() {
 		return
 	}
-	j.cancelled = true
+	j.cancelled, j.wasCancelled = true, true
 	if j.state != job.Running {
 		j.state = job.Cancelled
 	}
@@ -96,7 +103,7 @@ func (j *modelRun) mayGoBack() bool {
 // revive follows J7.
 func (j *modelRun) revive() {
 	if j.deadLetter {
-		j.deadLetter, j.suspect, j.expires = false, false, 0
+		j.deadLetter, j.suspect, j.purged, j.expires = false, false, false, 0
 	}
 	if j.state != job.Retrying {
 		j.state, j.due = job.Waiting, 0

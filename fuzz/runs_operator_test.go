@@ -10,6 +10,7 @@ import (
 	"queend/internal/job/journal"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -148,8 +149,8 @@ func (p *runPlay) purge() error {
 	return err
 }
 
-// replay lets a new group read a queue, and deletes that group again. It must get no job twice, and no run that is
-// alive (WF5).
+// replay lets a new group read a queue, and deletes that group again. It must get no job twice, no run that is
+// alive, and each run that a worker has ended (WF5).
 func (p *runPlay) replay() error {
 	queue := pick(p.Rand, runQueues...)
 	if !slices.ContainsFunc(p.workers, func(w *runWorker) bool { return w.run.queue == queue && !w.run.gone }) {
@@ -157,7 +158,8 @@ func (p *runPlay) replay() error {
 	}
 	p.note("replay %s", queue)
 	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, Group: "replay", Mode: "all", Batch: 100}
-	for seen, more := map[string]bool{}, true; more; {
+	seen := map[string]bool{}
+	for more := true; more; {
 		res, err := p.b.Consumer.Pop(p.ctx, req)
 		if err != nil {
 			return err
@@ -165,6 +167,9 @@ func (p *runPlay) replay() error {
 		more = len(res.Messages) > 0
 		for _, m := range res.Messages {
 			id := string(m.TxnID)
+			if _, origin := header.SplitOrigin(m.Headers); origin.TxnID != nil {
+				id = string(origin.TxnID)
+			}
 			alive := p.model.where(func(j *modelRun) bool {
 				isRun := j.written > 0 || j.state == job.Suspended
 				return j.queue == queue && j.id == id && isRun && !j.state.Final()
@@ -174,6 +179,10 @@ func (p *runPlay) replay() error {
 			}
 			seen[id] = true
 		}
+	}
+	missed := p.model.where(func(j *modelRun) bool { return j.queue == queue && j.isReplayed() && !seen[j.id] })
+	if len(missed) > 0 {
+		return fmt.Errorf("a new group does not get %v", missed)
 	}
 	_, _, err := p.b.Admin.DeleteGroup(p.ctx, state.DefaultTenant, req.Group, &queue, true)
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
 	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/produce"
@@ -93,6 +94,89 @@ func TestWF5_AReplayGivesNoCopyOfAJobThatWasRetriedBeforeItsFirstStep(t *testing
 	r.seekJobs(toTheStart)
 	r.idle("q")
 	r.lastingStates("a=suspended")
+}
+
+// replays checks what a new group gets, and deletes that group.
+func (r *rig) replays(want string) {
+	r.Helper()
+	r.runFor(state.Millisecond)
+	r.popAs("replay", 10).want(want)
+	_, _, err := r.b.Admin.DeleteGroup(r.Context(), state.DefaultTenant, "replay", new("q"), true)
+	r.must(err)
+}
+
+// retryAndComplete retries the dead letter a, completes it, and returns the id of its new message.
+func (r *rig) retryAndComplete(work func(*stepWorker)) string {
+	r.Helper()
+	_, err := r.b.Jobs.Retry(r.Context(), scopeOfQ(state.QueueMode), refOf("a"), nil)
+	r.must(err)
+	w := r.take("q")
+	work(w)
+	r.checkpointed(true)
+	w.end("completed", "")
+	r.runFor(state.Millisecond)
+	return string(w.Messages[0].TxnID)
+}
+
+func TestWF5_ANewGroupGetsARetriedRunOnce(t *testing.T) {
+	nothing, step := func(*stepWorker) {}, func(w *stepWorker) { w.step("one", "1") }
+	for name, work := range map[string][2]func(*stepWorker){
+		"a step before the retry": {step, nothing},
+		"a step after the retry":  {nothing, step},
+		"only an event":           {nothing, func(w *stepWorker) { w.r.must(w.r.trySend("a", "e", "1")) }},
+		"a refused step": {nothing, func(w *stepWorker) {
+			w.r.wantCode(w.tryRecord(job.Step{Entry: stepOf("gap", "1").Entry, Sequence: 2}), engine.CodeBadRequest)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newStepRig(t)
+			first := r.take("q")
+			work[0](first)
+			first.end("dlq", "")
+			last := r.retryAndComplete(work[1])
+			r.replays(last)
+			r.checkpointed(false)
+			r.reopen()
+			r.replays(last)
+		})
+	}
+}
+
+func TestWF5_AGroupThatHasHadARunGetsItsRetryOnlyAfterASeek(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").step("one", "1").end("dlq", "")
+	r.popAs("other", 10).want("a").ack("a=completed")
+	r.pushTo("q", "", "plain")
+	r.take("q").end("completed", "")
+	last := r.retryAndComplete(func(*stepWorker) {})
+	r.reopen()
+	r.popAs("other", 10).want("plain").ack("plain=completed")
+	got, err := r.b.Jobs.Get(r.Context(), job.Query{Scope: scopeOfQ("other"), Jobs: []job.Ref{{ID: []byte(last)}}})
+	r.must(err)
+	assert.Equal(t, got[0].State, job.Skipped)
+
+	r.replays("plain " + last)
+	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "other", To: toTheStart}
+	_, err = r.b.Admin.Seek(r.Context(), seek)
+	r.must(err)
+	r.popAs("other", 10).want("plain " + last)
+}
+
+func TestWF5_ANewGroupGetsTheRunsThatHaveWokenBesideAnotherGroup(t *testing.T) {
+	r := newStepRig(t)
+	r.pushTo("q", "", "b", "c")
+	for range 3 {
+		r.take("q").sleep("nap", state.Minute)
+	}
+	r.popAs("other", 10).want("")
+	r.runFor(2 * state.Minute)
+	first, second, third := r.take("q"), r.take("q"), r.take("q")
+	second.end("completed", "")
+	r.replays(string(second.Messages[0].TxnID))
+	first.end("completed", "")
+	third.end("completed", "")
+	r.replays("a b c")
+	r.popAs("other", 10).want("")
 }
 
 // The links to the earlier retries of a job expire, so its last retry must not be taken for one of those.

@@ -156,8 +156,7 @@ func (x *runEnder) examineSome(keys []state.RunKey) (done int, err error) {
 }
 
 func (x *runEnder) planRecord(keys []state.RunKey) (done int, err error) {
-	x.rec, x.changed, x.byKey = x.svc.engine.Begin(), nil, map[state.RunKey]*changedRun{}
-	x.bytes, x.toCancel = 0, nil
+	x.changed, x.byKey, x.bytes, x.toCancel = nil, map[state.RunKey]*changedRun{}, 0, nil
 	var runs []state.Run
 	var positions []int
 	for i, key := range keys {
@@ -166,10 +165,15 @@ func (x *runEnder) planRecord(keys []state.RunKey) (done int, err error) {
 		}
 	}
 	statuses := x.statusOfRuns(runs)
+	for i := 0; i < len(runs) && x.Ready && x.Err == nil; i++ {
+		if statuses[i].State.Final() && !runs[i].Scheduled {
+			x.Release(x.svc.engine, runs[i].At)
+		}
+	}
 	if !x.Ready || x.Err != nil {
 		return 0, nil
 	}
-	done = len(keys)
+	x.rec, done = x.svc.engine.Begin(), len(keys)
 	for i := range runs {
 		if x.bytes > reportBytes {
 			done = positions[i]

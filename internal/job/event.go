@@ -59,7 +59,10 @@ func (r *reader) runForEvent(ref *Ref) (run state.Run, err error) {
 		return run, errOrdered
 	}
 	if v.timer == nil && v.subject.At != outcome.Nowhere {
-		return r.newRun(r.queue, v.subject.Job)
+		if run, err = r.newRun(r.queue, v.subject.Job); err == nil {
+			r.supersedeEarlier(v.group, &run, v.subject.Job)
+		}
+		return run, err
 	}
 	if v.timer == nil || !v.timer.IsPushed() {
 		return run, conflict("the job is that of a timer with a key, and takes no event until that has fired")

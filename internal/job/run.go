@@ -79,14 +79,15 @@ func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 		return run, badRequest("the steps of the job belong to the consumer group %q", owner.Name)
 	}
 	if run.Group == 0 && err == nil {
-		r.supersedeEarlier(g, held.job())
+		r.supersedeEarlier(g, &run, held.job())
 	}
 	run.Group = g.ID
 	return run, err
 }
 
 // supersedeEarlier commits that a job has left the messages from before its replays, when it had no run yet (WF5).
-func (r *reader) supersedeEarlier(g *state.Group, job outcome.Job) {
+// That stores the run even if the request is then refused, because only its end releases the last message.
+func (r *reader) supersedeEarlier(g *state.Group, run *state.Run, job outcome.Job) {
 	all := r.Replays(g, r.First(g, job))
 	own := slices.IndexFunc(all, job.IsAt)
 	if !r.Ready || own < 0 { // its link has expired, and those that are left may lead to later messages
@@ -95,6 +96,7 @@ func (r *reader) supersedeEarlier(g *state.Group, job outcome.Job) {
 	for _, earlier := range all[:own] {
 		if earlier.At.Offset != queend.NoOffset {
 			rec := r.svc.engine.Begin()
+			rec.Add(&state.RunSet{Run: *run})
 			outcome.Supersede(r.State, rec, earlier.At)
 			r.svc.engine.Commit(rec)
 		}

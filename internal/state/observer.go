@@ -36,7 +36,7 @@ type Observer interface {
 	// Offloaded reports that Partition.LocalStart has risen, because messages are now in an object.
 	Offloaded(*Partition)
 
-	// Reserved reports that the newest messages of a partition are for one group only.
+	// Reserved reports that the newest messages of a partition are for one group only, or that one no longer is.
 	Reserved(*Partition)
 
 	GroupChanged(g *Group, isNew bool)

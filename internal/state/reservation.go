@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 	"sort"
 
 	"queend"
@@ -95,7 +96,7 @@ func (r Reservations) Until(group string, from, end queend.Offset) queend.Offset
 }
 
 // Reserved adds a reservation after all others of its partition. The same record has pushed its
-// messages.
+// messages. With the group "", it instead ends the reservation of the message First.
 type Reserved struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Reservation
@@ -123,16 +124,32 @@ func (v *Reserved) apply(s *State, _ int64) {
 	}
 	s.touchPartition(p)
 	all := p.Reservations()
-	if n := len(all); n > 0 && all[n-1].Last+1 == v.First && all[n-1].Group == v.Group {
+	switch n := len(all); {
+	case v.Group == "":
+		all = all.without(v.First)
+	case n > 0 && all[n-1].Last+1 == v.First && all[n-1].Group == v.Group:
 		all[n-1].Last = v.Last // a bulk replay needs only one
-	} else {
+	default:
 		all = append(all, v.Reservation)
 	}
 	if p.Queue.reservations == nil {
 		p.Queue.reservations = map[queend.PartitionID]Reservations{}
 	}
 	p.Queue.reservations[p.ID] = all
+	if len(all) == 0 {
+		delete(p.Queue.reservations, p.ID)
+	}
 	s.Observer.Reserved(p)
+}
+
+// without removes one message from the reservations, in place.
+func (r Reservations) without(off queend.Offset) Reservations {
+	i := len(r) - len(r.from(off))
+	if i == len(r) || r[i].First > off {
+		return r
+	}
+	parts := Reservations{{r[i].First, off - 1, r[i].Group}, {off + 1, r[i].Last, r[i].Group}}
+	return slices.Replace(r, i, i+1, slices.DeleteFunc(parts, func(x Reservation) bool { return x.First > x.Last })...)
 }
 
 // trimReservations forgets the reservations that end before the partition's first message.
