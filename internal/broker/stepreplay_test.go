@@ -179,6 +179,44 @@ func TestWF5_ANewGroupGetsTheRunsThatHaveWokenBesideAnotherGroup(t *testing.T) {
 	r.popAs("other", 10).want("")
 }
 
+func TestWF5_AQueueThatHasBecomeOrderedReplaysARunOnce(t *testing.T) {
+	r := newPoolRig(t, "onExpiry=deadLetter")
+	r.pushTo("q", "", "plain")
+	r.take("q").end("completed", "")
+	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 3 }) // which its first message outlives
+	r.sleepOften(3)
+	r.take("q").end("completed", "")
+	r.runsInMemory(0)
+	r.settings("q", "delivery=ordered")
+	r.reopen()
+	r.seekJobs(toTheStart)
+	for _, group := range []string{"", "new"} {
+		r.popAs(group, 10).want("plain").ack("plain=completed")
+		r.popAs(group, 10).want("a").ack("a=completed")
+		r.popAs(group, 10).want("")
+	}
+	assert.Equal(t, len(r.b.Engine.State.DeadLetters), 0)
+}
+
+func TestP11_AQueueStaysParallelWhileARunMayGoOn(t *testing.T) {
+	r := newStepRig(t)
+	isRefused := func() {
+		t.Helper()
+		r.runFor(state.Millisecond)
+		_, err := r.b.Admin.Configure(r.Context(), admin.Configure{
+			Tenant: state.DefaultTenant, Queue: "q", Settings: []state.Setting{{Name: "delivery", Text: "ordered"}},
+		})
+		r.wantCode(err, engine.CodeConflict)
+	}
+	r.take("q").sleep("nap", state.Second)
+	isRefused()
+	r.runFor(2 * state.Second)
+	r.take("q").end("dlq", "")
+	isRefused()
+	r.retryAndComplete(func(*stepWorker) {})
+	r.settings("q", "delivery=ordered")
+}
+
 // The links to the earlier retries of a job expire, so its last retry must not be taken for one of those.
 func TestWF5_AStepOfAnEarlierRetryDoesNotSupersedeTheLast(t *testing.T) {
 	r := newStepRig(t, "resultRetentionSeconds=60")

@@ -69,18 +69,13 @@ func (r *reader) statusOf(g *state.Group, s subject) status {
 		job := pos.Standing(p, off)
 		removedWhileRunning := off < p.Start && job.Leased(r.Now) && !pos.Cursor.IsDone(off)
 		unfinished := removedWhileRunning || pos.IsPending(g, p, off)
-		if r.Needs(exact) && unfinished && !r.isPassedAsSuperseded(p, off, &job) {
+		if r.Needs(exact) && unfinished && !new(outcome.Superseded).Passes(r.State, p, &pos, off) {
 			r.addPending(&v, p, &job)
 			return v
 		}
 	}
 	r.addEnd(&v, p)
 	return v
-}
-
-// isPassedAsSuperseded reports whether a pop will pass a pending message, because its job has moved on (WF5).
-func (r *reader) isPassedAsSuperseded(p *state.Partition, off queend.Offset, job *state.JobState) bool {
-	return job.Deliveries == 0 && p.Queue.Options.Parallel && new(outcome.Superseded).Has(r.State, p, off)
 }
 
 // addPending reads the state of a message that its group has not passed from the cursor.

@@ -1,6 +1,11 @@
 package state
 
-import "queend/internal/disk/codec"
+import (
+	"strconv"
+
+	"queend"
+	"queend/internal/disk/codec"
+)
 
 // Row is an entry of the key-value store. Locks and the state of streams are rows too.
 type Row struct {
@@ -63,6 +68,7 @@ func (v *RowSet) apply(s *State, _ int64) {
 	if v.Expires != Never {
 		s.ExpiringRows++
 	}
+	s.countSuperseded(v.Key, 1)
 }
 
 // RowGone removes a row.
@@ -74,9 +80,34 @@ func (v *RowGone) apply(s *State, _ int64) { s.forgetRow(s.Rows.remove(s, v.Key)
 
 // forgetRow accounts for a row that was replaced or removed, if there was one.
 func (s *State) forgetRow(old packed) {
-	if old != "" && unpackRow(old).Expires != Never {
+	if old == "" {
+		return
+	}
+	row := unpackRow(old)
+	if row.Expires != Never {
 		s.ExpiringRows--
 	}
+	s.countSuperseded(row.Key, -1)
+}
+
+// SupersededSpace has the rows of outcome.Supersede. Their names begin with a partition, in 16 hexadecimal digits.
+const SupersededSpace = "\x00superseded"
+
+func (s *State) countSuperseded(k Key, n int) {
+	if k.Space != SupersededSpace {
+		return
+	}
+	id, _ := strconv.ParseUint(k.Name[:min(len(k.Name), 16)], 16, 64) //nolint:errcheck // only the broker names them
+	p := queend.PartitionID(id)
+	s.superseded[p] += n
+	if s.superseded[p] == 0 {
+		delete(s.superseded, p)
+	}
+}
+
+// HasSuperseded reports whether a partition has such rows. It is cheap enough for every claim.
+func (s *State) HasSuperseded(p *Partition) bool {
+	return len(s.superseded) > 0 && s.superseded[p.ID] > 0
 }
 
 // VersionsUsed raises the last version. Checkpoints need it, because the row that had that version

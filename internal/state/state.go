@@ -60,6 +60,7 @@ type State struct {
 	Suspended       map[QueueKey]int64           // how many timers of each queue have Timer.Wakes
 	runIndex        runIndex
 	cancels         map[queend.PartitionID]int // how many annotations of Cancellation each partition has
+	superseded      map[queend.PartitionID]int // and how many rows of SupersededSpace
 	delayed, named  firingOrder                // the timers in firing order, without and with Timer.Named
 	timerJobs       tree[hashedTimer]          // the timers by JobHash
 	seed            maphash.Seed               // the hash seed of publicIDs and Queue.ByName; it affects no result
@@ -95,6 +96,7 @@ func New() *State {
 		runIndex:       newRunIndex(),
 		Suspended:      map[QueueKey]int64{},
 		cancels:        map[queend.PartitionID]int{},
+		superseded:     map[queend.PartitionID]int{},
 		TimerBodies:    map[queend.PartitionID]int64{},
 		delayed:        newFiringOrder(),
 		named:          newFiringOrder(),

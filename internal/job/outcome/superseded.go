@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"queend"
+	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
 
@@ -15,11 +16,8 @@ import (
 // A recorded end cannot say that, because it belongs to one group, may need the disk, and does not last as long as the
 // message. So a hidden row has one bit for each message of a block, if any of them is superseded.
 
-const (
-	supersededSpace = "\x00superseded"
-	// blockBits balances the memory of a row against the bytes that each suspension logs.
-	blockBits = 512
-)
+// blockBits balances the memory of a row against the bytes that each suspension logs.
+const blockBits = 512
 
 var noBits = string(make([]byte, blockBits/8))
 
@@ -27,7 +25,7 @@ func supersededRow(p queend.PartitionID, block queend.Offset) state.Key {
 	var numbers [16]byte
 	binary.BigEndian.PutUint64(numbers[:], uint64(p))
 	binary.BigEndian.PutUint64(numbers[8:], uint64(block))
-	return state.Key{Tenant: state.DefaultTenant, Space: supersededSpace, Name: hex.EncodeToString(numbers[:])}
+	return state.Key{Tenant: state.DefaultTenant, Space: state.SupersededSpace, Name: hex.EncodeToString(numbers[:])}
 }
 
 // Supersede adds the event for a message. A record may have one call for a partition.
@@ -71,7 +69,7 @@ type Superseded struct {
 
 // Has reports whether a message is superseded.
 func (x *Superseded) Has(s *state.State, p *state.Partition, off queend.Offset) bool {
-	if off < 0 || s.Rows.Len() == 0 {
+	if off < 0 || !s.HasSuperseded(p) {
 		return false
 	}
 	if block := off / blockBits; x.end != (block+1)*blockBits {
@@ -82,10 +80,15 @@ func (x *Superseded) Has(s *state.State, p *state.Partition, off queend.Offset) 
 	return i < len(x.bits) && x.bits[i]&(1<<(off%8)) != 0
 }
 
+// Passes reports whether a claim passes a pending message, because it is superseded and the group has not begun it.
+func (x *Superseded) Passes(s *state.State, p *state.Partition, pos *delivery.Position, off queend.Offset) bool {
+	return x.Has(s, p, off) && pos.Standing(p, off).Deliveries == 0
+}
+
 // SweepSuperseded examines up to n rows after the one with a name, and adds the removal of those whose messages are
 // gone. It returns the name to go on with, which is "" after the last.
 func SweepSuperseded(s *state.State, rec *state.Record, after string, n int) (next string) {
-	for row := range s.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: supersededSpace}, after) {
+	for row := range s.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: state.SupersededSpace}, after) {
 		var numbers [16]byte
 		_, _ = hex.Decode(numbers[:], []byte(row.Name)) //nolint:errcheck // supersededRow has made it
 		p := s.Partitions.Peek(queend.PartitionID(binary.BigEndian.Uint64(numbers[:])))

@@ -140,7 +140,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.set.Options.Parallel && !before.Options.Parallel && !sendsAckMode { // running leases keep their acks (P11)
 		ev.set.Options.AckIndividually = before.Options.AckIndividually
 	}
-	if err := checkDelivery(svc.state.Queues[ev.set.ID], ev.set); err != nil {
+	if err := svc.checkDelivery(svc.state.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
 	if err := svc.checkOnFailure(ev.set); err != nil {

@@ -16,7 +16,7 @@ import (
 
 // checkDelivery refuses a switch of the option delivery that a group of the queue cannot follow (P9, P11). The queue
 // may be nil.
-func checkDelivery(q *state.Queue, set *state.QueueSet) error {
+func (svc *Service) checkDelivery(q *state.Queue, set *state.QueueSet) error {
 	after := &set.Options
 	if after.Parallel && strings.HasSuffix(set.Name, header.FIFOSuffix) { // a group id may be the name of a pool
 		return engine.Refuse(engine.CodeBadRequest,
@@ -24,6 +24,12 @@ func checkDelivery(q *state.Queue, set *state.QueueSet) error {
 	}
 	if q == nil || q.Options.Parallel == after.Parallel {
 		return nil
+	}
+	for run := range svc.state.Runs.WithPrefix(state.Key{Tenant: q.Tenant, Space: q.Name}, "") {
+		if !after.Parallel && run.QueueID == q.ID { // its steps would run again, and could not be recorded
+			return engine.Refuse(engine.CodeConflict, `delivery cannot be "ordered" yet: the queue has workflows or `+
+				"their children; let them finish or cancel them, and retry or delete their dead letters")
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Groups)) {
 		g := q.Groups[name]
@@ -103,7 +109,7 @@ func (svc *Service) MigrateSpreadQueues() {
 func (svc *Service) withoutSpreading(q *state.Queue) *state.QueueSet {
 	set := q.Event()
 	set.Options.Parallel = true
-	if checkDelivery(q, set) == nil {
+	if svc.checkDelivery(q, set) == nil {
 		return set
 	}
 	// Its jobs share a partition from now on, and the ack of one must not complete another.

@@ -12,9 +12,14 @@ import (
 // A message is cancelled by an annotation (J6). Package job takes it out of the line at once where it can. Otherwise a
 // claim passes it like an expired one, and until then only the holder of a live lease can still complete it.
 
-// isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
+// isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is withdrawn.
 func (oc *orderedClaim) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
-	return state.Expiry(m) <= now || oc.svc.state.IsCancelled(c.partition, c.group, m.Offset)
+	return state.Expiry(m) <= now || oc.isWithdrawn(c, m.Offset)
+}
+
+// isWithdrawn reports whether a message is cancelled or superseded, which takes precedence over its expiry.
+func (oc *orderedClaim) isWithdrawn(c *candidate, off queend.Offset) bool {
+	return oc.svc.state.IsCancelled(c.partition, c.group, off) || oc.claim.isSuperseded(c, off)
 }
 
 // handBackIfCancelled turns the failure of a cancelled message of an ordered cursor into a retry without a delay, so

@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/inspect/traffic"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -31,10 +32,11 @@ type candidate struct {
 	msgs       []segment.Message // the batch that prepare has found
 	fromTail   []segment.Message // what an earlier prepare has decoded
 	read       reading
-	jobs       *jobCandidate // nil unless it delivers jobs
-	portion    int           // of jobs in one turn, or 0 if it has only one turn
-	reserved   int           // the messages that it was picked for
-	deliversAt int           // a max at which prepare has just found that it delivers msgs and no more, or 0
+	superseded outcome.Superseded // since the last locate
+	jobs       *jobCandidate      // nil unless it delivers jobs
+	portion    int                // of jobs in one turn, or 0 if it has only one turn
+	reserved   int                // the messages that it was picked for
+	deliversAt int                // a max at which prepare has just found that it delivers msgs and no more, or 0
 }
 
 // DamagePause is how long pops skip an unreadable partition and serve the others.
@@ -111,12 +113,17 @@ func (cl *popClaim) locate(c *candidate) action {
 		return actionDrop
 	}
 	pos, exact := delivery.PositionOf(cl.pop.reader.lookup, c.group, c.partition)
-	c.pos, c.from = pos, pos.Next
+	c.pos, c.from, c.superseded = pos, pos.Next, outcome.Superseded{}
 	c.cold = pos.Next < c.partition.LocalStart()
 	if !exact || cl.pop.reader.waitsForThaw(c.partition.Queue) {
 		return actionLoad
 	}
 	return actionDeliver
+}
+
+// isSuperseded reports whether a claim must pass a message of a candidate, because its run has moved on (WF5).
+func (cl *popClaim) isSuperseded(c *candidate, off queend.Offset) bool {
+	return c.superseded.Passes(cl.svc.state, c.partition, &c.pos, off)
 }
 
 // exists reports whether neither the partition nor the group of a candidate has been deleted.

@@ -20,7 +20,7 @@ const (
 	expiredBytes = 4 << 10
 )
 
-// splitUnwanted takes the expired and cancelled messages from the front of msgs. The batch after them ends before the
+// splitUnwanted takes the expired and withdrawn messages from the front of msgs. The batch after them ends before the
 // next such message.
 func (oc *orderedClaim) splitUnwanted(c *candidate, now int64) (unwanted []segment.Message) {
 	first := 0
@@ -40,7 +40,7 @@ func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segme
 	var expired []segment.Message
 	for i := range unwanted {
 		oc.pop.picker.examine(&unwanted[i])
-		if !oc.svc.state.IsCancelled(c.partition, c.group, unwanted[i].Offset) {
+		if !oc.isWithdrawn(c, unwanted[i].Offset) {
 			expired = append(expired, unwanted[i])
 		}
 	}

@@ -143,7 +143,6 @@ type jobSelection struct {
 
 	cutShort, unread bool // for the verdict
 	hasCancels       bool
-	superseded       outcome.Superseded
 	undecryptable    *queend.Offset // a job before which it has stopped
 
 	source jobSource
@@ -272,7 +271,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		return false
 	}
 	switch {
-	case job.Deliveries == 0 && s.isCopy(m.Offset):
+	case s.p.claim.isSuperseded(c, m.Offset), job.Deliveries == 0 && s.runsElsewhere(m.Offset):
 		c.jobs.ranges = append(c.jobs.ranges, state.DoneRange{First: m.Offset, Last: m.Offset})
 	case s.hasCancels && s.p.svc.state.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
@@ -293,13 +292,9 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	return true
 }
 
-// isCopy reports whether a message would be a second copy of a run, which has moved on from it or is unfinished in
-// another group (WF5).
-func (s *jobSelection) isCopy(off queend.Offset) bool {
+// runsElsewhere reports whether a message is a run that another group has yet to finish (WF5).
+func (s *jobSelection) runsElsewhere(off queend.Offset) bool {
 	all, p := s.p.svc.state, s.c.partition
-	if s.superseded.Has(all, p, off) {
-		return true
-	}
 	if len(p.Queue.Groups) == 1 || !all.HasPlacedRuns() {
 		return false
 	}

@@ -30,7 +30,8 @@ func (oc *orderedClaim) prepare(c *candidate, maxBytes int64) (v popVerdict) {
 		return popVerdict{action: a}
 	}
 	c.msgs = oc.visibleOnly(c)
-	if c.readsAhead || c.partition.ExpiresFrom(c.from) || oc.svc.state.HasCancels(c.partition) {
+	mayBeWithdrawn := oc.svc.state.HasCancels(c.partition) || oc.svc.state.HasSuperseded(c.partition)
+	if c.readsAhead || c.partition.ExpiresFrom(c.from) || mayBeWithdrawn {
 		v.unwanted = oc.splitUnwanted(c, oc.svc.engine.Now())
 	}
 	next := c.from
