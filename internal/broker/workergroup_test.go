@@ -434,3 +434,29 @@ func TestAnHeirWithItsOwnPolicyTakesOnlyTheKeysThatFitJ12(t *testing.T) {
 	assert.Equal(t, q.Flows["mailer"].KeyCount(), state.MaxFlowKeys)
 	assert.Equal(t, q.Flows["mailer"].Key("x").PausedUntil, state.Never)
 }
+
+func TestJ12_ARefusedRequestOfAWorkerCreatesNoQueue(t *testing.T) {
+	r := newRig(t)
+	for _, group := range []string{"one", "two"} {
+		r.popReq(func(q *consume.PopRequest) { q.Discovery, q.Queue, q.Namespace, q.Group = true, "", "n", group })
+	}
+	isRefused := func(err error, code engine.ErrorCode) {
+		t.Helper()
+		r.wantCode(err, code)
+		assert.Assert(t, r.b.Engine.State.Queue(state.DefaultTenant, "n.q") == nil, "the queue was created")
+	}
+	pause := func(at admin.FlowTarget) error {
+		_, err := r.b.Admin.Pause(r.Context(), at, 0)
+		return err
+	}
+	at := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "n.q", AsWorker: true, Jobs: true}
+	_, err := r.b.Admin.SetFlow(r.Context(), at, state.FlowPolicy{})
+	isRefused(err, engine.CodeConflict)
+	isRefused(pause(at), engine.CodeConflict)
+	at.Jobs = false
+	isRefused(pause(at), engine.CodeNotFound)
+	at.Group = "three"
+	isRefused(pause(at), engine.CodeNotFound)
+	at.Group = "two"
+	r.must(pause(at))
+}

@@ -42,11 +42,12 @@ func JobSettings(queue string) []state.Setting {
 // EnsureJobQueue creates a queue with the preset for jobs, unless it exists (P10). It commits a record of its own, so
 // the caller holds the lock and has not begun one.
 func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
-	return e.EnsureQueue(tenant, name, true)
+	return e.EnsureQueue(tenant, name, true, nil)
 }
 
-// EnsureQueue is EnsureJobQueue with a choice between the preset for jobs and the implicit options.
-func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool) error {
+// EnsureQueue is EnsureJobQueue with a choice between the preset for jobs and the implicit options. Unless accept is
+// nil, it gets the name, options and groups that a new queue would have, and may refuse it.
+func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool, accept func(*state.Queue) error) error {
 	if e.State.Queue(tenant, name) != nil {
 		return nil
 	}
@@ -60,6 +61,15 @@ func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool) error {
 			if err := ev.Set(&s); err != nil {
 				return err
 			}
+		}
+	}
+	if accept != nil {
+		q := &state.Queue{QueueKey: state.QueueKey{Name: name}, Options: ev.Options, Groups: map[string]*state.Group{}}
+		for _, l := range e.newLabelsOf(ev) {
+			q.Groups[l.Group] = &state.Group{Queue: q, Name: l.Group, Conflation: l.Conflation, Popped: true}
+		}
+		if err := accept(q); err != nil {
+			return err
 		}
 	}
 	rec.Add(ev)

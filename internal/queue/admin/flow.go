@@ -50,7 +50,8 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 		return FlowStatus{}, err
 	}
 	var status FlowStatus
-	err = svc.withNewQueue(ctx, at, func(q *state.Queue, group string) error {
+	anyGroup := func(*state.Queue, string) error { return nil } // where a queue has room, so has its first policy
+	err = svc.withNewQueue(ctx, at, anyGroup, func(q *state.Queue, group string) error {
 		changed := at.If.checkFlow(q, group, svc.delivery.Started)
 		if err := cmp.Or(changed, svc.engine.Memory.CheckNewFlow(q, group)); err != nil {
 			return err
@@ -186,38 +187,40 @@ func (svc *Service) flowsWhere(keep func(*state.Flow) bool) (flows []*state.Flow
 }
 
 // withQueue calls do under the lock, and returns when all that it has seen or committed is durable.
-func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *state.Queue, group string) error) (err error) {
-	svc.engine.Locked(func() {
-		var q *state.Queue
-		if q, err = svc.findQueue(at.Tenant, at.Queue); err != nil {
-			return
-		}
+func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do groupFunc) error {
+	return svc.withNewQueue(ctx, at, nil, do)
+}
+
+type groupFunc func(q *state.Queue, group string) error
+
+// withNewQueue is withQueue for a request with which a worker creates a missing queue, as its pop would, unless accept
+// is nil. That sees the queue before it exists, and must refuse all that do would. A request with a condition creates
+// none, because it could then be refused.
+func (svc *Service) withNewQueue(ctx context.Context, at FlowTarget, accept, do groupFunc) (err error) {
+	call := func(f groupFunc, q *state.Queue) (err error) {
 		group := state.OrQueueMode(at.Group)
 		if at.AsWorker && group == state.QueueMode {
 			if group, err = svc.engine.UnnamedGroup(q); err != nil {
-				return
+				return err
 			}
 		}
 		if at.Chosen != nil {
 			*at.Chosen = group
 		}
-		err = do(q, group)
+		return f(q, group)
+	}
+	isConditional := at.If != nil && at.If.Holds != nil
+	svc.engine.Locked(func() {
+		if accept != nil && at.AsWorker && !isConditional {
+			err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs, func(q *state.Queue) error { return call(accept, q) })
+		}
+		q, missing := svc.findQueue(at.Tenant, at.Queue)
+		if err = cmp.Or(err, missing); err == nil {
+			err = call(do, q)
+		}
 	})
 	if err != nil {
 		return err
 	}
 	return svc.engine.AwaitAll(ctx)
-}
-
-// withNewQueue is withQueue for a request with which a worker creates a missing queue, as its pop would. A request
-// with a condition creates none, because it could then be refused.
-func (svc *Service) withNewQueue(ctx context.Context, at FlowTarget, do func(*state.Queue, string) error) (err error) {
-	isConditional := at.If != nil && at.If.Holds != nil
-	if at.AsWorker && !isConditional {
-		svc.engine.Locked(func() { err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs) })
-	}
-	if err != nil {
-		return err
-	}
-	return svc.withQueue(ctx, at, do)
 }

@@ -24,9 +24,12 @@ func (svc *Service) findGroup(tenant queend.ID, queue, name string) (*state.Grou
 	if err != nil {
 		return nil, err
 	}
-	name = state.OrQueueMode(name)
+	return groupOf(q, state.OrQueueMode(name))
+}
+
+func groupOf(q *state.Queue, name string) (*state.Group, error) {
 	if q.Groups[name] == nil {
-		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no group %.200q on queue %q", name, queue))
+		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no group %.200q on queue %q", name, q.Name))
 	}
 	return q.Groups[name], nil
 }

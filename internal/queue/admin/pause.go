@@ -16,7 +16,13 @@ func (svc *Service) Pause(ctx context.Context, at FlowTarget, seconds int64) (un
 	if err := engine.CheckNames(at.Queue, "", at.Group); err != nil && at.AsWorker { // others create nothing
 		return nil, err
 	}
-	err = svc.withNewQueue(ctx, at, func(q *state.Queue, group string) error {
+	hasGroup := func(q *state.Queue, group string) (err error) {
+		if q.HasActiveGroup() {
+			_, err = groupOf(q, group)
+		}
+		return err
+	}
+	err = svc.withNewQueue(ctx, at, hasGroup, func(q *state.Queue, group string) error {
 		if at.AsWorker && !q.HasActiveGroup() {
 			if err := svc.registerFirstGroup(q, group); err != nil {
 				return err
