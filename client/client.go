@@ -177,7 +177,7 @@ func (r response) decode(method, path string, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(r.body, out); err != nil {
-		return fmt.Errorf("%s %s: the answer is not what was expected: %w", method, path, err)
+		return fmt.Errorf("%s %s: the answer is not what was expected: %w", method, showPath(path), err)
 	}
 	return nil
 }
@@ -365,4 +365,16 @@ func Path(segments ...string) string {
 		}
 	}
 	return b.String()
+}
+
+// showPath returns a path for an error, without its query. A name that [Path] has escaped is quoted instead.
+func showPath(target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	segments := strings.Split(path, "/")
+	for i, s := range segments {
+		if name, err := url.PathUnescape(s); err == nil && name != s {
+			segments[i] = strconv.Quote(name)
+		}
+	}
+	return strings.Join(segments, "/")
 }

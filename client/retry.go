@@ -114,8 +114,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 			return reply, nil
 		}
 		if errors.Is(err, ErrForbidden) { // a worker makes many kinds of calls, of which a token may allow only some
-			route, _, _ := strings.Cut(path, "?")
-			err = fmt.Errorf("%s %s: %w", method, route, err)
+			err = fmt.Errorf("%s %s: %w", method, showPath(path), err)
 		}
 		mismatch := tlsMismatch(err)
 		if ctx.Err() != nil {
