@@ -64,10 +64,11 @@ func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool, accept fu
 		}
 	}
 	if accept != nil {
-		q := &state.Queue{QueueKey: state.QueueKey{Name: name}, Options: ev.Options, Groups: map[string]*state.Group{}}
+		groups := map[string]*state.Group{}
 		for _, l := range e.newLabelsOf(ev) {
-			q.Groups[l.Group] = &state.Group{Queue: q, Name: l.Group, Conflation: l.Conflation, Popped: true}
+			groups[l.Group] = &state.Group{Name: l.Group, Conflation: l.Conflation, Popped: true}
 		}
+		q := &state.Queue{QueueKey: state.QueueKey{Name: name}, Options: ev.Options, Groups: groups}
 		if err := accept(q); err != nil {
 			return err
 		}

@@ -59,7 +59,8 @@ func (r *reader) runForEvent(ref *Ref) (run state.Run, err error) {
 		return run, errOrdered
 	}
 	if v.timer == nil && v.subject.At != outcome.Nowhere {
-		if run, err = r.newRun(r.queue, v.subject.Job); err == nil {
+		run, err = r.newRun(r.queue, v.subject.Job)
+		if err == nil {
 			r.supersedeEarlier(v.group, &run, v.subject.Job)
 		}
 		return run, err

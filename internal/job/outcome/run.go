@@ -125,7 +125,7 @@ func (r *Reader) Release(e *engine.Engine, at state.Address) {
 			continue
 		}
 		pos, exact := delivery.PositionOf(r.Lookup, g, p)
-		if !r.Needs(exact) || !pos.Cursor.Parallel(p) { // it was replayed to an ordered partition, and has no steps there
+		if !r.Needs(exact) || !pos.Cursor.Parallel(p) { // steps do not work in an ordered partition
 			return
 		}
 		if off >= pos.Untouched() {

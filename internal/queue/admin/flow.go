@@ -212,10 +212,12 @@ func (svc *Service) withNewQueue(ctx context.Context, at FlowTarget, accept, do 
 	isConditional := at.If != nil && at.If.Holds != nil
 	svc.engine.Locked(func() {
 		if accept != nil && at.AsWorker && !isConditional {
-			err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs, func(q *state.Queue) error { return call(accept, q) })
+			check := func(q *state.Queue) error { return call(accept, q) }
+			err = svc.engine.EnsureQueue(at.Tenant, at.Queue, at.Jobs, check)
 		}
 		q, missing := svc.findQueue(at.Tenant, at.Queue)
-		if err = cmp.Or(err, missing); err == nil {
+		err = cmp.Or(err, missing)
+		if err == nil {
 			err = call(do, q)
 		}
 	})

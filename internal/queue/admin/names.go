@@ -29,7 +29,8 @@ func (svc *Service) findGroup(tenant queend.ID, queue, name string) (*state.Grou
 
 func groupOf(q *state.Queue, name string) (*state.Group, error) {
 	if q.Groups[name] == nil {
-		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no group %.200q on queue %q", name, q.Name))
+		text := fmt.Sprintf("there is no group %.200q on queue %q", name, q.Name)
+		return nil, engine.Refuse(engine.CodeNotFound, text)
 	}
 	return q.Groups[name], nil
 }
