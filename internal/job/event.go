@@ -59,7 +59,11 @@ func (r *reader) runForEvent(ref *Ref) (run state.Run, err error) {
 		return run, errOrdered
 	}
 	if v.timer == nil && v.subject.At != outcome.Nowhere {
-		return r.newRun(r.queue, v.subject.Job)
+		run, err = r.newRun(r.queue, v.subject.Job)
+		if err == nil {
+			r.supersedeEarlier(v.group, &run, v.subject.Job)
+		}
+		return run, err
 	}
 	if v.timer == nil || !v.timer.IsPushed() {
 		return run, conflict("the job is that of a timer with a key, and takes no event until that has fired")
