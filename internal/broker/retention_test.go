@@ -356,6 +356,16 @@ func TestR90_OneRoundTakesAnyNumberOfPartitions(t *testing.T) {
 	}
 }
 
+// pushToEach pushes one message to each of the first n partitions of the queue q.
+func (r *rig) pushToEach(n int) {
+	r.Helper()
+	items := make([]produce.PushItem, n)
+	for i := range items {
+		items[i] = produce.PushItem{Queue: "q", Partition: fmt.Sprint(i), Payload: []byte("1")}
+	}
+	r.pushItems(items)
+}
+
 func TestR90_ARoundIsExactWithinTheRunsOfManyPartitions(t *testing.T) {
 	r := newRig(t)
 	r.settings("q", "maxWaitTimeSeconds=100")

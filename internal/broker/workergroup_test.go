@@ -460,3 +460,20 @@ func TestJ12_ARefusedRequestOfAWorkerCreatesNoQueue(t *testing.T) {
 	at.Group = "two"
 	r.must(pause(at))
 }
+
+func TestP10_AnInvalidPopWithThePresetCreatesNoQueue(t *testing.T) {
+	for name, pop := range map[string]consume.PopRequest{
+		"conflation of jobs":       {Conflation: true},
+		"conflation with a filter": {Conflation: true, Partition: "p", Where: "data.n = 1"},
+		"an unknown mode":          {Mode: "newest"},
+		"no time":                  {From: "yesterday"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			pop.Tenant, pop.Queue, pop.Group, pop.Jobs, pop.Batch = state.DefaultTenant, "q", "g", true, 1
+			_, err := r.b.Consumer.Pop(r.Context(), pop)
+			r.wantCode(err, engine.CodeBadRequest)
+			assert.Assert(t, r.b.Engine.State.Queue(state.DefaultTenant, "q") == nil, "the queue was created")
+		})
+	}
+}

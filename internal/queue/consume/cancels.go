@@ -19,7 +19,7 @@ func (oc *orderedClaim) isUnwanted(c *candidate, m *segment.Message, now int64) 
 
 // isWithdrawn reports whether a message is cancelled or superseded, which takes precedence over its expiry.
 func (oc *orderedClaim) isWithdrawn(c *candidate, off queend.Offset) bool {
-	return oc.svc.state.IsCancelled(c.partition, c.group, off) || oc.claim.isSuperseded(c, off)
+	return oc.svc.state.IsCancelled(c.partition, c.group, off) || c.isSuperseded(oc.svc.state, off)
 }
 
 // handBackIfCancelled turns the failure of a cancelled message of an ordered cursor into a retry without a delay, so

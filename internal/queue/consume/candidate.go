@@ -122,8 +122,8 @@ func (cl *popClaim) locate(c *candidate) action {
 }
 
 // isSuperseded reports whether a claim must pass a message of a candidate, because its run has moved on (WF5).
-func (cl *popClaim) isSuperseded(c *candidate, off queend.Offset) bool {
-	return c.superseded.Passes(cl.svc.state, c.partition, &c.pos, off)
+func (c *candidate) isSuperseded(s *state.State, off queend.Offset) bool {
+	return c.superseded.Passes(s, c.partition, &c.pos, off)
 }
 
 // exists reports whether neither the partition nor the group of a candidate has been deleted.

@@ -271,7 +271,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		return false
 	}
 	switch {
-	case s.p.claim.isSuperseded(c, m.Offset), job.Deliveries == 0 && s.runsElsewhere(m.Offset):
+	case c.isSuperseded(s.p.svc.state, m.Offset), job.Deliveries == 0 && s.runsElsewhere(m.Offset):
 		c.jobs.ranges = append(c.jobs.ranges, state.DoneRange{First: m.Offset, Last: m.Offset})
 	case s.hasCancels && s.p.svc.state.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)

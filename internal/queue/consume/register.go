@@ -14,7 +14,7 @@ import (
 // rejected only if it would decide where a new group starts.
 func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group, error) {
 	if r.Jobs {
-		if err := svc.engine.EnsureJobQueue(r.Tenant, r.Queue); err != nil {
+		if err := svc.createQueue(r, filter); err != nil {
 			return nil, err
 		}
 	}
@@ -28,11 +28,8 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	if q != nil {
 		g = q.Groups[r.Group]
 	}
-	if err := checkFilter(r, filter, q, g); err != nil {
+	if err := cmp.Or(checkFilter(r, filter, q, g), checkConflation(r, q)); err != nil {
 		return nil, err
-	}
-	if partition := cmp.Or(r.Partition, state.DefaultPartition); r.Conflation && namesJobs(q, partition) {
-		return nil, engine.Refuse(engine.CodeBadRequest, "conflation "+needsOrder(q, partition))
 	}
 	if g != nil && g.Popped {
 		svc.makeFilterExact(g, filter)
@@ -44,18 +41,13 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	if err := svc.checkMemory(r, q); err != nil {
 		return nil, err
 	}
-	rec := svc.engine.Begin()
 	if q == nil {
-		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
-			return nil, err // before the queue is created
+		if err := svc.createQueue(r, filter); err != nil {
+			return nil, err
 		}
-		ev := svc.engine.AddQueue(rec, r.Tenant, r.Queue)
-		rec.Add(ev)
-		svc.engine.AddLabelGroups(rec, ev)
-		svc.engine.Commit(rec)
 		q = svc.state.Queue(r.Tenant, r.Queue)
-		rec = svc.engine.Begin()
 	}
+	rec := svc.engine.Begin()
 	var registration *state.GroupSet
 	if g := q.Groups[r.Group]; g == nil {
 		sub, err := svc.subscribe(r, rec.Timestamp)
@@ -74,6 +66,21 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	}
 	svc.engine.Commit(rec)
 	return q.Groups[r.Group], nil
+}
+
+// createQueue creates the queue of a pop if it is missing, unless the pop would then be invalid.
+func (svc *Service) createQueue(r *PopRequest, filter *where.Filter) error {
+	return svc.engine.EnsureQueue(r.Tenant, r.Queue, r.Jobs, func(q *state.Queue) error {
+		_, err := svc.subscribe(r, svc.engine.Now())
+		return cmp.Or(checkFilter(r, filter, q, q.Groups[r.Group]), checkConflation(r, q), err)
+	})
+}
+
+func checkConflation(r *PopRequest, q *state.Queue) error {
+	if partition := cmp.Or(r.Partition, state.DefaultPartition); r.Conflation && namesJobs(q, partition) {
+		return engine.Refuse(engine.CodeBadRequest, "conflation "+needsOrder(q, partition))
+	}
+	return nil
 }
 
 // checkMemory refuses a pop whose new queue or group the memory gate does not allow (A20).
