@@ -13,6 +13,7 @@ import (
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/timer"
+	"queend/segment"
 )
 
 // This file is J11 for the sequences that use ids again: which job has an id, and what a push or a timer does to it.
@@ -202,13 +203,10 @@ func (r *jobRun) applyTimer(op timer.Op) {
 func (r *jobRun) fire() {
 	r.log("fire")
 	r.must(r.h.b.Timers.Fire())
-	due := those(r.scheduled, func(j *modelJob) bool { return j.due <= r.now })
-	for _, j := range due {
-		for _, serial := range r.newSerials(j.home()) {
-			i := slices.IndexFunc(r.scheduled, func(j *modelJob) bool { return j.serial == serial && j.due <= r.now })
-			r.require(i >= 0, "J11: job %d is stored, but was not due", serial)
-			r.noteFired(r.scheduled[i], j.home())
-		}
+	for _, serial := range r.newSerials(those(r.scheduled, func(j *modelJob) bool { return j.due <= r.now })) {
+		i := slices.IndexFunc(r.scheduled, func(j *modelJob) bool { return j.serial == serial && j.due <= r.now })
+		r.require(i >= 0, "J11: job %d is stored, but was not due", serial)
+		r.noteFired(r.scheduled[i], r.scheduled[i].home())
 	}
 	for _, j := range those(r.scheduled, func(j *modelJob) bool { return j.due <= r.now }) {
 		left, err := r.h.b.Timers.Peek(r.h.ctx, state.DefaultTenant, jobQueue, j.timerKey)
@@ -225,15 +223,25 @@ func (r *jobRun) noteFired(j *modelJob, partition string) {
 	r.store(j, partition)
 }
 
-// newSerials returns the jobs of a partition that the model has yet to store.
-func (r *jobRun) newSerials(partition string) (serials []int) {
-	from := r.endOf(partition)
-	entries := []inspect.FetchEntry{{Queue: jobQueue, Partition: partition, Offset: from, MaxBytes: 1 << 20}}
-	got, err := r.h.b.Query.Fetch(r.h.ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
-	r.must(err)
-	for i := range got[0].Records {
+// newSerials returns the jobs that the model has yet to store in the partitions of some timers, the oldest first.
+func (r *jobRun) newSerials(due []*modelJob) (serials []int) {
+	var stored []segment.Message
+	read := map[string]bool{}
+	for _, j := range due {
+		if read[j.home()] {
+			continue
+		}
+		read[j.home()] = true
+		entry := inspect.FetchEntry{Queue: jobQueue, Partition: j.home(), Offset: r.endOf(j.home()), MaxBytes: 1 << 20}
+		req := inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}}
+		got, err := r.h.b.Query.Fetch(r.h.ctx, req)
+		r.must(err)
+		stored = append(stored, got[0].Records...)
+	}
+	slices.SortStableFunc(stored, func(a, b segment.Message) int { return cmp.Compare(a.Time, b.Time) })
+	for i := range stored {
 		var payload struct{ Serial int }
-		r.must(json.Unmarshal(got[0].Records[i].Payload, &payload))
+		r.must(json.Unmarshal(stored[i].Payload, &payload))
 		serials = append(serials, payload.Serial)
 	}
 	return serials
