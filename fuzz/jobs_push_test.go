@@ -107,7 +107,7 @@ func (r *jobRun) replay() {
 	}
 	i := r.IntN(len(r.letters))
 	l := r.letters[i]
-	if r.isContested(l.root().name()) {
+	if r.isContested(l.firstJob().name()) {
 		return
 	}
 	// The group's filter could refuse it otherwise (G5).
@@ -123,10 +123,18 @@ func (r *jobRun) replay() {
 	r.require(got.Push.Offset == j.offset, "the replay gets %+v", got)
 }
 
+// firstJob returns the job that a dead letter is for its group, to which the replay of another group is a new one (J7).
+func (l *jobLetter) firstJob() *modelJob {
+	if l.life.first == nil {
+		return l.modelJob
+	}
+	return l.root()
+}
+
 // isTaken reports whether another job has the id of a dead letter, and is unfinished (J11).
 func (m *jobModel) isTaken(l *jobLetter) bool {
-	isOther := func(t *task) bool { return t.root() != l.root() }
-	n := l.root().name()
+	isOther := func(t *task) bool { return t.root() != l.firstJob() }
+	n := l.firstJob().name()
 	return len(withName(m.scheduled, n)) > 0 || slices.ContainsFunc(m.unfinished(n), isOther)
 }
 
@@ -134,7 +142,7 @@ func (m *jobModel) isTaken(l *jobLetter) bool {
 func (r *jobRun) noteReplay(i int, onlyGroup bool, id, partition string) *modelJob {
 	l := r.letters[i]
 	j := &modelJob{
-		id: id, pool: l.pool, priority: l.priority, matches: l.matches, serial: l.serial, first: l.root(),
+		id: id, pool: l.pool, priority: l.priority, matches: l.matches, serial: l.serial, first: l.firstJob(),
 		cancels: map[string]int64{},
 	}
 	j.first.replayedAt = r.now
