@@ -126,7 +126,9 @@ func (r *jobRun) accept(j *modelJob, isDuplicate bool, id queend.ID, partition s
 	if isDuplicate && !j.replaces {
 		return produce.PushDuplicate
 	}
+	isTied := func(other *modelJob) bool { return other.pushed == r.now && other.partition != j.home() }
 	waits := j.replaces && r.replace(j)
+	waits = waits || slices.ContainsFunc(withName(r.jobs, j.name()), isTied)
 	if j.due == 0 && !waits {
 		r.store(j, partition)
 		return produce.PushQueued

@@ -153,6 +153,18 @@ func TestJ11_ReplaceLeavesOnlyTheNewestVersion(t *testing.T) {
 	}
 }
 
+func TestJ11_AnIDNamesTheLastVersionOfARequestWhateverItsPriority(t *testing.T) {
+	for first, last := range map[string]string{"0": "9", "9": "0"} {
+		r := newPoolRig(t, "resultRetentionSeconds=60")
+		r.pushJobs(version("1", first), version("2", "later", "replace"), version("3", last, "replace"))
+		r.fireAfter(state.Second)
+		r.runAll("3")
+		r.idleFor(state.Hour) // the cancel of the first version is forgotten
+		r.seekJobs(admin.SeekTarget{ToBeginning: true})
+		assert.Equal(t, string(r.job("a").Payload), "3")
+	}
+}
+
 func TestJ11_ReplaceWaitsForTheRunningAttemptAndNoOther(t *testing.T) {
 	for _, end := range []string{"completed", "failed", "retry", "dlq", "lost"} {
 		t.Run(end, func(t *testing.T) {

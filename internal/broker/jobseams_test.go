@@ -44,7 +44,8 @@ func TestJ11_TimersWithOneIDAndTwoPrioritiesFireInTurn(t *testing.T) {
 
 func TestJ11_AReplacedJobNeverTakesItsIDBack(t *testing.T) {
 	r := newPoolRig(t, "resultRetentionSeconds=5", "dedupWindowSeconds=1")
-	r.wantStatuses("queued queued", version("1", "9"), version("2", "replace"))
+	r.wantStatuses("queued", version("1", "9"))
+	r.wantStatuses("queued", version("2", "replace"))
 	r.pass(state.Hour)
 	r.must(r.b.Maintain())
 	r.states("a=waiting")

@@ -161,11 +161,7 @@ func (r *reader) findMessage(
 		}
 		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
 		other := r.follow(g, s)
-		// Of two messages of one request, the first was cancelled by the second, which replaces it.
-		cancel, _ := r.State.CancelOf(p, g, m.Offset)
-		mayBeReplaced := v.State == Cancelled || v.State == ""
-		isSecond := s.pushed == newest.pushed && cancel.Time != s.pushed && mayBeReplaced
-		isNewer := s.pushed > newest.pushed || isSecond || !found
+		isNewer := s.pushed > newest.pushed || !found
 		if order := r.compareOrigins(s.At, newest.At); order != 0 { // an import stores one partition after another
 			isNewer = order > 0
 		}

@@ -41,7 +41,7 @@ func (j plannedJob) item() *plannedItem {
 // earlier is what an item does about the jobs that had its id.
 type earlier struct {
 	renames bool
-	follows bool // one is running, so the item becomes a timer
+	follows bool // the item becomes a timer (see replace.go)
 	timers  []state.ScheduledJob
 	message outcome.Unfinished
 	planned plannedJob // one of the same request; its target is nil if there is none
@@ -200,6 +200,7 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 			out.Status = PushScheduled
 			return true
 		case it.Replace:
+			found.follows = found.message.Stage == outcome.Running || x.target.plannedInPool(it).target != nil
 			found.keepWhatItReplaces()
 			for i := range found.timers {
 				x.Err = cmp.Or(x.Err, outcome.CheckOnce(&found.timers[i]))
@@ -216,7 +217,6 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 
 // keepWhatItReplaces leaves out all that an earlier item of the request has dealt with.
 func (e *earlier) keepWhatItReplaces() {
-	e.follows = e.message.Stage == outcome.Running
 	if e.planned.target != nil && e.planned.item().Replace {
 		e.timers, e.message = nil, outcome.Unfinished{}
 	}
@@ -256,19 +256,10 @@ func (x *earlierSearch) planned() plannedJob {
 	if job, found := x.jobs.planned[idInHome{x.home, string(x.item.txn)}]; found || !x.item.Replace {
 		return job
 	}
-	targets := []*target{x.target}
-	if x.target.pool != nil {
-		targets = x.target.pool.planned[:]
+	if i, found := x.target.repeated(&x.item); found {
+		return plannedJob{target: x.target, index: i}
 	}
-	for _, tg := range targets {
-		if tg == nil {
-			continue
-		}
-		if i, found := tg.repeated(&x.item); found {
-			return plannedJob{target: tg, index: i}
-		}
-	}
-	return plannedJob{}
+	return x.target.plannedInPool(&x.item)
 }
 
 // unfinished searches the messages that the dedup window has not ruled out.

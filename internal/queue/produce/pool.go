@@ -105,16 +105,27 @@ func (tg *target) comparesInPool() bool {
 	return tg.queue.opts.Parallel || tg.name == state.PlainName(tg.pool.name)
 }
 
-// searchPool returns the name of the partition with the original, or "".
-func (p *PushPlan) searchPool(tg *target, item *plannedItem, out *pushOutcome) (name string, ready bool) {
+// plannedInPool returns an item of the plan with the same id and another priority. Its target is nil if there is none.
+func (tg *target) plannedInPool(item *plannedItem) plannedJob {
+	if tg.pool == nil {
+		return plannedJob{}
+	}
 	for _, other := range tg.pool.planned {
 		if other == nil || other == tg {
 			continue
 		}
 		if i, known := other.repeated(item); known {
-			out.repeat(other, i)
-			return other.name, true
+			return plannedJob{target: other, index: i}
 		}
+	}
+	return plannedJob{}
+}
+
+// searchPool returns the name of the partition with the original, or "".
+func (p *PushPlan) searchPool(tg *target, item *plannedItem, out *pushOutcome) (name string, ready bool) {
+	if job := tg.plannedInPool(item); job.target != nil {
+		out.repeat(job.target, job.index)
+		return job.target.name, true
 	}
 	ready = true
 	has := func(other *target) bool {

@@ -12,6 +12,8 @@ import (
 
 // An item with Replace is the newest version of its job (J11). It removes the timers of that, and cancels its
 // message. A running attempt may still complete (see outcome.MustStop), so the item becomes a timer that follows it.
+// So does an item whose request stores its id with another priority. The two messages would have one timestamp and
+// different partitions, so nothing would tell which is the newer.
 
 // checkReplace refuses an item that cannot replace a job. The caller holds the lock.
 func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
