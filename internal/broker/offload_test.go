@@ -220,6 +220,28 @@ func TestOS21_AnOffloadedJobKeepsItsIDOnTheDiskUntilItEnds(t *testing.T) {
 	r.wantStatuses("queued", version("3"))
 }
 
+func TestOS21_APurgedJobKeepsItsTimeBeforeOffloadedOnes(t *testing.T) {
+	r := newOffloadRig(t, func(c *engine.Config) { c.TxnWindowSeconds = 604800 })
+	r.settings("q", "delivery=parallel", "priorities=true", "offloadAfterSeconds=60", "dedupWindowSeconds=60",
+		"resultRetentionSeconds=604800", "partitionIdleSeconds=604800")
+	r.wantStatuses("queued", version("1", "9"))
+	r.later(state.Second)
+	r.wantStatuses("queued", version("2", "replace"))
+	r.runAll("2")
+	pushed := r.job("a").CreatedAt
+	r.flushed()
+	r.later(state.Second)
+	between := r.now
+	r.later(state.Second)
+	r.pushTo("q", "", "b")
+	r.pop(1).want("b").settleJobs("completed")
+	r.purge(&between)
+	r.offload()
+	assert.Equal(t, r.part(state.DefaultPartition).Cold()[0].First, queend.Offset(1))
+	r.states("a=completed")
+	assert.Equal(t, r.job("a").CreatedAt, pushed)
+}
+
 func TestOS21_AGroupThatStartsAfterAJobDoesNotKeepItsID(t *testing.T) {
 	r := newOffloadRig(t)
 	r.settings("q", "delivery=parallel", "offloadAfterSeconds=60", "dedupWindowSeconds=60")

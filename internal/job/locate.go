@@ -32,18 +32,12 @@ func (r *reader) subjectOf(job outcome.Job) subject {
 	return s
 }
 
-// hasTimeOf reports whether the time of a removed message can still be read. Its id may outlast that, because the runs
-// before offloaded ones are out of reach.
+// hasTimeOf reports whether the time of a removed message can still be read. It stays for as long as the id.
 func hasTimeOf(p *state.Partition, off queend.Offset) bool {
 	if p == nil || off < p.LocalIDs() || off >= p.End {
 		return false
 	}
-	runs := p.Stored()
-	i := runs.At(off)
-	if i == runs.Len() {
-		return off >= p.TailFrom()
-	}
-	return runs.Get(i).First <= off
+	return p.Runs().At(off) < len(p.Runs()) || off >= p.TailFrom()
 }
 
 // subjectAt returns the subject for a retained message.

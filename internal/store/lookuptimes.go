@@ -154,7 +154,7 @@ func (l *IDLookup) avoids(r *index.Run) bool {
 	return damaged || state.IsObject(r.File)
 }
 
-// TimeAt returns the timestamp of the message at off, which must be retained.
+// TimeAt returns the timestamp of the message at off, which must be retained or have its id on this node.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
 	if l.isForRetention() {
 		if t, known := p.Expiring().At(off); known {
@@ -174,6 +174,9 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 	}
 	runs := p.Stored()
 	r := runs.Get(runs.At(off))
+	if off < r.First { // it was removed, and lies before the offloaded messages
+		r = &p.Runs()[p.Runs().At(off)]
+	}
 	switch {
 	case off == r.Last:
 		return r.LastTime, true
