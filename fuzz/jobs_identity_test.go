@@ -142,6 +142,7 @@ func (r *jobRun) accept(j *modelJob, isDuplicate bool, id queend.ID, partition s
 func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 	n := by.name()
 	r.scheduled = slices.DeleteFunc(r.scheduled, func(j *modelJob) bool { return j.name() == n })
+	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return r.isReplacedBy(l, n) })
 	earlier := r.unfinished(n)
 	for _, t := range slices.Concat(earlier, by.follows) {
 		if t.cancels[""] == 0 && !t.removed {
@@ -149,6 +150,21 @@ func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 		}
 	}
 	return len(by.follows) > 0 || slices.ContainsFunc(earlier, r.running)
+}
+
+// isReplacedBy reports whether a new version deletes a dead letter. One of the same transaction stays. That of a replay
+// may stay once the replay is no longer the job of its group, because nothing keeps its link then (J7).
+func (r *jobRun) isReplacedBy(l *jobLetter, n jobName) (is bool) {
+	if l.root().name() != n || l.letterID.IsZero() {
+		return false
+	}
+	isLinked := l.life.first != nil && l.life.first.replay == l.life && !l.life.isOrphan
+	if l.first == nil || isLinked {
+		return true
+	}
+	e := r.h.b.Engine
+	e.Locked(func() { is = e.State.DeadLetters[l.letterID] == nil })
+	return is
 }
 
 // cancelTimer ends a job that has never been a message.

@@ -318,6 +318,35 @@ func TestJ11_ADeadLetterIsNotReplayedBesideTheReplayOfAnotherJobWithItsID(t *tes
 	r.runAll("2")
 }
 
+func TestJ11_NoRetryRunsAVersionThatWasReplaced(t *testing.T) {
+	for retries := range 3 {
+		for _, words := range []string{"replace", "replace later 7"} {
+			r := newPoolRig(t)
+			elsewhere := version("0")
+			elsewhere.Partition = "other"
+			r.wantStatuses("queued", elsewhere)
+			r.pop(1).ack("a=dlq")
+			other := r.job("a").DeadLetter
+			r.wantStatuses("queued", version("1"))
+			r.pop(1).settleJobs("dlq")
+			for range retries {
+				r.retryJob("a")
+				r.pop(1).settleJobs("dlq")
+			}
+			stale := r.job("a").DeadLetter
+			r.idleFor(3 * state.Day) // only the dead letter is left
+			r.pushJobs(version("2", strings.Fields(words)...))
+			r.fireAfter(state.Hour)
+			r.runAll("2")
+			r.reopen()
+			var to deadletter.ReplayTarget
+			_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, stale, to, nil)
+			r.wantCode(err, engine.CodeNotFound)
+			assert.Assert(t, r.isReplayed(other))
+		}
+	}
+}
+
 // isReplayed replays a dead letter, and reports whether that was no duplicate.
 func (r *rig) isReplayed(letter queend.ID) bool {
 	r.Helper()

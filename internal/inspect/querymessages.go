@@ -264,7 +264,7 @@ func (svc *Queries) findMessage(lookup *store.IDLookup, messages *store.MessageL
 		return nil, ready
 	}
 	d = &MessageDetail{Mode: modeOf([]*state.Queue{p.Queue}), Options: p.Queue.Options}
-	letters, ready := svc.deadLetters.At(lookup, p, txn)
+	letters, ready := lookup.DeadLetters(p, txn)
 	letters = slices.DeleteFunc(letters, func(l *state.DeadLetter) bool { return l.Offset != off })
 	if !ready || !svc.readNewest(messages, letters, d) {
 		return nil, false

@@ -182,7 +182,7 @@ func (r *reader) timersOf(wanted outcome.Job) []state.ScheduledJob {
 
 // lettersOf returns the dead letters with an id that concern a group, the oldest first.
 func (r *reader) lettersOf(g *state.Group, p *state.Partition, txn []byte) []*state.DeadLetter {
-	letters, ready := r.svc.deadLetters.At(r.Lookup, p, txn)
+	letters, ready := r.Lookup.DeadLetters(p, txn)
 	r.Needs(ready)
 	return slices.DeleteFunc(letters, func(l *state.DeadLetter) bool { return !concerns(l, g) })
 }

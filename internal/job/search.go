@@ -131,7 +131,7 @@ func (r *reader) searchPartitions(
 // letter.
 func (r *reader) hasID(p *state.Partition, links []*state.Partition, id []byte, from queend.Offset) bool {
 	m, ready := r.Lookup.FindLast(p, id, r.Now, from, p.End-1)
-	letters, loaded := r.svc.deadLetters.At(r.Lookup, p, id)
+	letters, loaded := r.Lookup.DeadLetters(p, id)
 	_, wasReplayed := r.FindReplay(links, state.JobHome(p.Name), id)
 	found := m.Found || len(letters) > 0 || wasReplayed
 	return r.Needs(ready && loaded) && found

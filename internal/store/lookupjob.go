@@ -57,3 +57,25 @@ func (l *IDLookup) TxnAt(p *state.Partition, off queend.Offset) (txn []byte, rea
 	}
 	return ids.TxnID(i), true
 }
+
+// DeadLetters finds those of a partition with a transaction id, the oldest first, in the internal partition.
+func (l *IDLookup) DeadLetters(p *state.Partition, txn []byte) (found []*state.DeadLetter, ready bool) {
+	internal := p.Queue.DeadLetterPartition
+	if internal == nil || p.DeadLetters == 0 {
+		return nil, true
+	}
+	for lo := internal.Start; lo < internal.End; {
+		m, ready := l.Find(internal, txn, 0, lo, internal.End-1)
+		if !ready {
+			return nil, false
+		}
+		if !m.Found {
+			break
+		}
+		if dl := l.store.state.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
+			found = append(found, dl)
+		}
+		lo = m.Offset + 1
+	}
+	return found, true
+}

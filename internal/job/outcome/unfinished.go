@@ -135,6 +135,16 @@ func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (r
 	return replay, exists
 }
 
+// ReplayIDs returns the transaction ids of the replays of all jobs with an id.
+func (r *Reader) ReplayIDs(links []*state.Partition, home string, id []byte) (ids [][]byte) {
+	for _, p := range links {
+		for link := range r.each(p, idKey(home, id), 0) {
+			ids = append(ids, link.To.ID)
+		}
+	}
+	return ids
+}
+
 // HasRivalReplay reports whether another job with the id of a first one has an unfinished replay, in any group. own
 // is the latest message of the first. The dead letters of timers all begin Nowhere, so only that tells them apart.
 func (r *Reader) HasRivalReplay(q *state.Queue, own, first Job) bool {

@@ -30,7 +30,8 @@ func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID que
 	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
 		var all []*state.DeadLetter
 		if p := svc.state.PartitionByUUID(partitionUUID); p != nil && p.Queue.Tenant == tenant {
-			if all, ready = svc.At(lookup, p, txn); !ready {
+			all, ready = lookup.DeadLetters(p, txn)
+			if !ready {
 				return false
 			}
 		}

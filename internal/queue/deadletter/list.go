@@ -116,26 +116,3 @@ func (svc *Service) Read(messages *store.MessageLoader, dl *state.DeadLetter) (d
 		TraceID: m.TraceID, Headers: m.Headers, Payload: body.Payload, LastError: body.LastError, Priority: m.Priority,
 	}, m, true, true
 }
-
-// At finds the dead letters of one message, the oldest first, by looking up its transaction id in
-// the internal partition. The caller holds the lock.
-func (svc *Service) At(lookup *store.IDLookup, p *state.Partition, txn []byte) (found []*state.DeadLetter, ready bool) {
-	internal := p.Queue.DeadLetterPartition
-	if internal == nil || p.DeadLetters == 0 {
-		return nil, true
-	}
-	for lo := internal.Start; lo < internal.End; {
-		m, ready := lookup.Find(internal, txn, 0, lo, internal.End-1)
-		if !ready {
-			return nil, false
-		}
-		if !m.Found {
-			break
-		}
-		if dl := svc.state.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
-			found = append(found, dl)
-		}
-		lo = m.Offset + 1
-	}
-	return found, true
-}

@@ -84,7 +84,7 @@ func (svc *Service) ReplayByAddress(ctx context.Context, tenant, partitionUUID q
 		if p == nil || p.Queue.Tenant != tenant {
 			return nil, true
 		}
-		all, ready := svc.At(lookup, p, txn)
+		all, ready := lookup.DeadLetters(p, txn)
 		if len(all) == 0 {
 			return nil, ready
 		}

@@ -43,6 +43,7 @@ type earlier struct {
 	renames bool
 	follows bool // the item becomes a timer (see replace.go)
 	timers  []state.ScheduledJob
+	letters []*state.DeadLetter
 	message outcome.Unfinished
 	planned plannedJob // one of the same request; its target is nil if there is none
 }
@@ -201,6 +202,7 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 			return true
 		case it.Replace:
 			found.follows = found.message.Stage == outcome.Running || x.target.plannedInPool(it).target != nil
+			found.letters = x.deadLetters()
 			found.keepWhatItReplaces()
 			for i := range found.timers {
 				x.Err = cmp.Or(x.Err, outcome.CheckOnce(&found.timers[i]))
@@ -218,7 +220,7 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 // keepWhatItReplaces leaves out all that an earlier item of the request has dealt with.
 func (e *earlier) keepWhatItReplaces() {
 	if e.planned.target != nil && e.planned.item().Replace {
-		e.timers, e.message = nil, outcome.Unfinished{}
+		e.timers, e.letters, e.message = nil, nil, outcome.Unfinished{}
 	}
 }
 
@@ -276,6 +278,21 @@ func (x *earlierSearch) unfinished() (found outcome.Unfinished) {
 		}
 	}
 	return found
+}
+
+// deadLetters returns those of the earlier jobs, and of their replays.
+func (x *earlierSearch) deadLetters() (all []*state.DeadLetter) {
+	if !x.target.hasDeadLetters() {
+		return nil
+	}
+	for _, txn := range append(x.ReplayIDs(x.jobs.links, x.home, x.item.txn), x.item.txn) {
+		for home := range x.target.homes {
+			letters, ready := x.Lookup.DeadLetters(home.live, txn)
+			x.Needs(ready)
+			all = append(all, letters...)
+		}
+	}
+	return all
 }
 
 func (x *earlierSearch) hasDeadLetter() bool {

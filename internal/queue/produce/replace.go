@@ -10,10 +10,12 @@ import (
 	"queend/internal/state"
 )
 
-// An item with Replace is the newest version of its job (J11). It removes the timers of that, and cancels its
-// message. A running attempt may still complete (see outcome.MustStop), so the item becomes a timer that follows it.
-// So does an item whose request stores its id with another priority. The two messages would have one timestamp and
-// different partitions, so nothing would tell which is the newer.
+// An item with Replace is the newest version of its job (J11). It cancels the message of that, and removes its timers,
+// and its dead letters, whose replays would bring the old payload back.
+//
+// A running attempt may still complete (see outcome.MustStop), so the item becomes a timer that follows it. So does an
+// item whose request stores its id with another priority. The two messages would have one timestamp and different
+// partitions, so nothing would tell which is the newer.
 
 // checkReplace refuses an item that cannot replace a job. The caller holds the lock.
 func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
@@ -81,6 +83,9 @@ func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
 	}
 	for i := range it.earlier.timers {
 		p.rec.Add(&state.TimerGone{Key: it.earlier.timers[i].Key})
+	}
+	for _, letter := range it.earlier.letters {
+		p.rec.Add(&state.DeadLetterGone{ID: letter.ID})
 	}
 	if m := &it.earlier.message; m.Stage != outcome.Over {
 		p.cancel(tg, m.At, m.ID)
