@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -69,6 +70,38 @@ func TestJ10_AHistoryHasEveryAttemptWithItsLog(t *testing.T) {
 		r.pass(3601 * state.Second)
 		r.pushTo("q", partition, "a")
 		assert.Assert(t, r.history("a") == nil)
+	}
+}
+
+func TestJ1_ADeadLetterShowsWhenItsLastAttemptStarted(t *testing.T) {
+	for _, partition := range []string{"", "ordered"} {
+		for _, end := range []string{"dlq", "lost", "expired", "skipped"} {
+			t.Run(partition+","+end, func(t *testing.T) {
+				r := newPoolRig(t, "leaseTime=60", "onExpiry=deadLetter", "maxDeliveries=1")
+				r.pushJob("a", func(it *produce.PushItem) { it.Partition, it.Options.TTLSeconds = partition, 600 })
+				running := r.pop(1)
+				started := r.job("a").StartedAt
+				r.pass(state.Second)
+				switch end {
+				case "dlq":
+					running.ack("a=dlq")
+				case "lost":
+					r.pass(state.Minute)
+				case "expired":
+					r.pass(state.Hour)
+				case "skipped":
+					r.pass(state.Minute)
+					req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: state.QueueMode}
+					req.Partition, req.DeadLetter = cmp.Or(partition, state.DefaultPartition), true
+					_, err := r.b.Admin.Skip(t.Context(), req)
+					r.must(err)
+				}
+				r.pop(1).want("")
+				r.reopen()
+				assert.Assert(t, started != 0 && !r.job("a").DeadLetter.IsZero())
+				assert.Equal(t, r.job("a").StartedAt, started)
+			})
+		}
 	}
 }
 

@@ -180,9 +180,9 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 	}
 	cur := pos.CursorFor(g)
 	if cur.Parallel(p) {
-		job := cur.Job(entry.At)
-		entry.Retries, entry.Attempts, entry.LastError = int64(job.Failures), int64(job.Deliveries), job.Error.String()
+		entry.Failure = deadletter.FailureOf(entry.At, entry.Text, new(cur.Job(entry.At)))
 	} else {
+		entry.Started = pos.Standing(p, entry.At).Claimed
 		cur = cur.Within(p.Start).Clone()
 		f := cur.Inflight
 		entry.Retries, entry.Attempts, entry.LastError = f.Retry, f.Attempts, cur.LastError(entry.At)

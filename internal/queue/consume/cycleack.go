@@ -168,6 +168,7 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	}
 	next := target.cursor.Clone()
 	failure := deadletter.Failure{At: at, Text: cmp.Or(x.Ack.Error, cycleFailed), Attempts: max(next.Inflight.Attempts, 1)}
+	failure.Started = next.Inflight.Claimed
 	if x.Ack.Error == "" {
 		failure.LastError = next.LastError(at)
 	}

@@ -58,7 +58,7 @@ func (oc *orderedClaim) expire(rec *state.Record, c *candidate, unwanted []segme
 		}
 		failure := deadletter.Failure{At: m.Offset, Text: deadletter.Expired, LastError: cur.LastError(m.Offset)}
 		if f := cur.InflightOrZero(); f.Attempts > 0 && m.Offset <= f.AttemptEnd {
-			failure.Attempts = f.Attempts
+			failure.Attempts, failure.Started = f.Attempts, f.Claimed
 			if i == 0 {
 				failure.Retries = f.Retry
 			}

@@ -290,10 +290,9 @@ func (x *jobAck) file(job *state.JobState, v *verdict) bool {
 	m, found, ready := x.messages.Get(x.target.Partition, v.at)
 	x.ready = x.ready && ready
 	if found {
-		f := deadletter.Failure{At: v.at, Text: v.text, Retries: int64(job.Failures), Attempts: int64(job.Deliveries)}
-		f.Worker = job.Worker.String()
-		if f.Text == "" {
-			f.Text, f.LastError = cmp.Or(x.fallback, retriesExhausted), job.Error.String()
+		f := deadletter.FailureOf(v.at, cmp.Or(v.text, x.fallback, retriesExhausted), job)
+		if v.text != "" {
+			f.LastError = ""
 		}
 		x.target.deadLetters = append(x.target.deadLetters, deadletter.Entry{Failure: f, Message: m})
 	}

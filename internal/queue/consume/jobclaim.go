@@ -146,10 +146,8 @@ func (pc *parallelClaim) giveUpJob(
 		c.jobs.ends = append(c.jobs.ends, entry)
 		return
 	}
-	failure := deadletter.Failure{
-		At: m.Offset, Text: why, LastError: job.Error.String(),
-		Retries: int64(job.Failures), Attempts: int64(attempts), Worker: job.Worker.String(),
-	}
+	failure := deadletter.FailureOf(m.Offset, why, job)
+	failure.Attempts = int64(attempts)
 	_, end := pc.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
 	c.jobs.ends = append(c.jobs.ends, end)
 }

@@ -202,7 +202,7 @@ func (oc *orderedClaim) deadLetterHead(rec *state.Record, c *candidate) {
 	default:
 		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		failure := deadletter.Failure{
-			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from),
+			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from), Started: cur.Inflight.Claimed,
 			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts, Worker: cur.Inflight.Worker,
 		}
 		letter := deadletter.Entry{Message: c.msgs[0], Failure: failure}

@@ -252,7 +252,7 @@ func (s *settling) attempts() int64 { return max(s.cursor.InflightOrZero().Attem
 // failure describes the dead letter of a message (R30).
 func (s *settling) failure(v *verdict) deadletter.Failure {
 	f := deadletter.Failure{At: v.at, Text: v.text, Retries: s.retries(v.at), Attempts: s.attempts()}
-	f.Worker = s.cursor.InflightOrZero().Worker
+	f.Worker, f.Started = s.cursor.InflightOrZero().Worker, s.cursor.InflightOrZero().Claimed
 	if f.Text == "" {
 		f.Text, f.LastError = cmp.Or(s.fallback, retriesExhausted), s.cursor.LastError(v.at)
 	}

@@ -10,8 +10,6 @@ import (
 func (svc *Service) FileExpiredJob(
 	rec *state.Record, g *state.Group, p *state.Partition, m *segment.Message, job *state.JobState,
 ) outcome.Entry {
-	failure := Failure{At: m.Offset, Text: Expired, LastError: job.Error.String()}
-	failure.Retries, failure.Attempts = int64(job.Failures), int64(job.Deliveries)
-	_, end := svc.File(rec, g.Name, p, &Entry{Message: *m, Failure: failure})
+	_, end := svc.File(rec, g.Name, p, &Entry{Message: *m, Failure: FailureOf(m.Offset, Expired, job)})
 	return end
 }

@@ -73,6 +73,15 @@ type Failure struct {
 	Retries  int64  // the failure count when it was filed
 	Attempts int64  // the delivery attempt of its batch
 	Worker   string // of that attempt
+	Started  int64  // when that began, or 0
 	// LastError is an earlier error from Cursor.LastError. It is empty if Text is a worker's error for this message.
 	LastError string
+}
+
+// FailureOf returns the Failure of a message with what its group knew of it.
+func FailureOf(at queend.Offset, text string, job *state.JobState) Failure {
+	return Failure{
+		At: at, Text: text, Retries: int64(job.Failures), Attempts: int64(job.Deliveries),
+		Worker: job.Worker.String(), Started: job.Claimed, LastError: job.Error.String(),
+	}
 }

@@ -32,9 +32,9 @@ func outcomeOf(rec *state.Record, p *state.Partition, f *Entry) outcome.Entry {
 	}
 	_, origin := header.SplitOrigin(m.Headers)
 	return outcome.Entry{
+		Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID),
+		Started: f.Started, Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 		Reported: outcome.Reported{FirstID: origin.TxnID, Error: f.Text},
-		Kind:     kind, Job: outcome.JobAt(p, m.Offset,
-			m.TxnID), Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
 	}
 }
 
