@@ -155,6 +155,32 @@ func TestWF7_ACancelReachesAllDescendants(t *testing.T) {
 	assert.Equal(t, len(r.entries(job.Report{Scope: scopeOfQ(""), Ref: refOf("a")})), 5)
 }
 
+func TestWF7_AReplacedParentCancelsItsChildrenUnlessItCompletes(t *testing.T) {
+	for _, parent := range []string{"suspended", "retrying", "failed", "completed"} {
+		t.Run(parent, func(t *testing.T) {
+			r := newStepRig(t)
+			w := r.take("q")
+			r.must(w.tryRecord(childrenOf(kid("kids"))))
+			switch parent {
+			case "suspended":
+				w.suspend(job.Suspension{ChildrenEnded: new(int64(1))})
+			case "retrying":
+				w.end("failed", "")
+			}
+			r.pushJobs(version("2", "replace"))
+			if parent == "failed" || parent == "completed" {
+				w.end(parent, "")
+			}
+			r.runFor(state.Second)
+			if parent == "completed" {
+				r.take("kids")
+			} else {
+				r.idle("kids")
+			}
+		})
+	}
+}
+
 func TestWF7_ACancelledParentShowsItsChildrenAsTheyEnd(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").awaitChildren(kid("kids"), kid("kids"))
