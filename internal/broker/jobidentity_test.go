@@ -448,6 +448,18 @@ func TestJ2_ALaterJobInheritsNothingWhenBothAreForgotten(t *testing.T) {
 	}
 }
 
+func TestJ1_ARemovedJobKeepsItsIDBesideAnOlderOneThatIsRetained(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	r.pushTo("q", "", "slow", "a")
+	r.pop(2).ack("a=completed")
+	r.pass(2 * state.Second)
+	r.wantStatuses("queued", version("2", "9"))
+	r.pass(23 * state.Hour) // so that the name from its push expires long before its outcome
+	r.pop(1).completeWith("a", `"newer"`)
+	r.idleFor(4 * state.Hour)
+	assert.Equal(t, string(r.job("a").Result), `"newer"`)
+}
+
 func TestJ2_ARemovedJobSaysWhy(t *testing.T) {
 	for cause, options := range map[string][]string{
 		"removed by a purge": nil, "removed by retention": {"maxWaitTimeSeconds=60"},

@@ -103,8 +103,11 @@ func (r *reader) laterJob(
 		return at, false
 	}
 	last := r.Name(r.queue, wanted.Home, wanted.ID)
-	if pushed != 0 && last.Kind == outcome.Named { // which tells when a job has ended, not when it took the id
-		last = outcome.Entry{}
+	if pushed != 0 && last.Kind == outcome.Named {
+		wasCompared := hasTimeOf(r.State.Partitions.Peek(last.At.Partition), last.At.Offset) // by findMessage
+		if wasCompared || last.Started <= pushed {
+			last = outcome.Entry{}
+		}
 	}
 	if last.Kind == 0 || last.Kind == outcome.Named { // the link of a replay outlasts the name that came with it
 		x := r.NewestByID(g, wanted.Home, wanted.ID)

@@ -20,10 +20,18 @@ func (w Writer) addNames(entries []Entry) {
 		case x.At == Nowhere:
 			names = append(names, Entry{Kind: Renamed, Job: x.Job, Time: x.Time})
 		default:
-			names = append(names, Entry{Kind: Named, Job: x.Job, Time: x.Time})
+			names = append(names, Entry{Kind: Named, Job: x.Job, Time: x.Time, Started: w.earliestPush(x.At)})
 		}
 	}
 	w.pushNames(names)
+}
+
+// earliestPush returns the time of a retained message if memory has it, or else a lower bound. It is 0 for any other.
+func (w Writer) earliestPush(at state.Address) (earliest int64) {
+	if p := w.engine.State.Partitions.Peek(at.Partition); p != nil && p.Start <= at.Offset && at.Offset < p.End {
+		earliest, _ = p.TimestampBounds(at.Offset)
+	}
+	return earliest
 }
 
 // Rename makes the ids of some jobs of a queue lead to them. The group of the Writer plays no part.
