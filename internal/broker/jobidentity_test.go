@@ -372,6 +372,21 @@ func TestJ11_AReplayKeepsItsIDWhileAnyGroupHasNotFinishedIt(t *testing.T) {
 	r.wantStatuses("queued", version("3"))
 }
 
+func TestJ11_AReplacedReplayKeepsItsOwnID(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.popFrom("other", "").want("a").settleJobs("completed")
+	r.popFrom("own", "").want("a").settleJobs("dlq")
+	letter := r.jobFor("own", "a").DeadLetter
+	assert.Assert(t, r.isReplayed(letter))
+	r.wantStatuses("queued", version("2", "replace"))
+	for _, group := range []string{"other", "own"} {
+		r.popFrom(group, "").want("a").settleJobs("completed")
+	}
+	r.idleFor(2 * state.Hour)
+	r.statesFor("other", "dlq:"+letter.String()+"=cancelled")
+}
+
 func TestJ11_TwoDeadLettersOfTimersWithOneIDAreNotReplayedTogether(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
 	e := r.b.Engine

@@ -124,7 +124,7 @@ func (r *reader) cancelMessages(rec *state.Record, all []status) {
 	annotate := func(job outcome.Job, group string) state.JobAnnotation {
 		key := state.AnnotationKey{Kind: state.Cancellation, Queue: r.queue.ID, At: job.At, Group: group}
 		annotation, exists := r.State.JobAnnotation(key)
-		exists = exists && annotation.Value != outcome.Replaced // that does not ask a worker to stop
+		exists = exists && annotation.Value == "" // a replacement does not ask a worker to stop
 		if !exists {
 			annotation = state.JobAnnotation{AnnotationKey: key, Time: rec.Timestamp, TxnID: string(job.ID)}
 		}

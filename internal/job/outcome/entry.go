@@ -138,14 +138,17 @@ func CancelledBy(annotation *state.JobAnnotation, p *state.Partition, job *state
 	return x
 }
 
-// Replaced is the value of a cancellation whose job has given its id to a newer version (J11).
-const Replaced = "replaced"
+// The values of a cancellation whose job has made way for a newer version (J11). That of a request has none.
+const (
+	Replaced       = "replaced"        // the newer version has the id of the message
+	ReplacedReplay = "replaced replay" // it has only the first id of the job
+)
 
 // MustStop reports whether the worker of a message is asked to stop (J6). A replacement cancels the message without
 // asking that, because edits that come faster than an attempt takes would otherwise let none complete.
 func MustStop(s *state.State, p *state.Partition, g *state.Group, off queend.Offset) bool {
 	annotation, found := s.CancelOf(p, g, off)
-	if found && annotation.Value == Replaced { // it is for all groups, and hides a cancel for this one
+	if found && annotation.Value != "" { // a replacement is for all groups, and hides a cancel for this one
 		annotation.Group = g.Name
 		_, found = s.JobAnnotation(annotation.AnnotationKey)
 	}

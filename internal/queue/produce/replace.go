@@ -67,7 +67,7 @@ func (p *PushPlan) emitEarlier(tg *target) {
 		it, at := &tg.items[i], state.Address{Partition: tg.id, Offset: tg.first + queend.Offset(i)}
 		p.endEarlier(tg, it)
 		if it.replaced {
-			p.cancel(tg, at, it.txn)
+			p.cancel(tg, it, at, it.txn)
 		} else if it.earlier != nil && it.earlier.renames {
 			renamed = append(renamed, outcome.Job{Home: state.JobHome(tg.name), ID: it.txn, At: at})
 		}
@@ -88,17 +88,20 @@ func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
 		p.rec.Add(&state.DeadLetterGone{ID: letter.ID})
 	}
 	if m := &it.earlier.message; m.Stage != outcome.Over {
-		p.cancel(tg, m.At, m.ID)
+		p.cancel(tg, it, m.At, m.ID)
 	}
 }
 
 // cancel leaves it to a claim to pass the message, because the record may change the cursors of its partition too.
-func (p *PushPlan) cancel(tg *target, at state.Address, txn []byte) {
+func (p *PushPlan) cancel(tg *target, it *plannedItem, at state.Address, txn []byte) {
 	key := state.AnnotationKey{Kind: state.Cancellation, Queue: tg.queue.id, At: at}
 	if _, exists := p.svc.state.JobAnnotation(key); exists { // or a request to stop would be withdrawn
 		return
 	}
 	annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp, TxnID: string(txn)}
 	annotation.Value = outcome.Replaced
+	if annotation.TxnID != string(it.txn) {
+		annotation.Value = outcome.ReplacedReplay
+	}
 	p.rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
 }
