@@ -475,6 +475,24 @@ func TestJ1_ARemovedJobKeepsItsIDBesideAnOlderOneThatIsRetained(t *testing.T) {
 	assert.Equal(t, string(r.job("a").Result), `"newer"`)
 }
 
+func TestJ1_AnOlderJobDoesNotTakeItsIDBackByFailingLater(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	for _, payload := range []string{"1", "2"} {
+		r.wantStatuses("queued", version(payload))
+		r.runAll(payload)
+		r.pass(2 * state.Second)
+	}
+	r.seekJobs(admin.SeekTarget{ToBeginning: true})
+	older := r.pop(1)
+	r.pop(1).settleJobs("dlq")
+	older.settleJobs("dlq")
+	r.purgeQ()
+	for range 2 { // with the names, and then with only the dead letters
+		r.idleFor(20 * state.Hour)
+		assert.Equal(t, string(r.job("a").Payload), "2")
+	}
+}
+
 func TestJ2_ARemovedJobSaysWhy(t *testing.T) {
 	for cause, options := range map[string][]string{
 		"removed by a purge": nil, "removed by retention": {"maxWaitTimeSeconds=60"},
