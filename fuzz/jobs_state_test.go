@@ -113,8 +113,17 @@ func (r *jobRun) verifyStates() {
 
 // verifyJob compares a look-up with the model, and returns the task that it is about, if any.
 func (r *jobRun) verifyJob(g *jobGroup, n jobName, got *job.Job) *task {
-	a, err := choose(r.answers(g, n), got)
+	all := r.answers(g, n)
+	a, err := choose(all, got)
 	r.require(err == nil, "%v for %s: %v", n, g.name, err)
+	if got.Offset == queend.NoOffset && got.State != unknown { // only their histories tell removed messages apart
+		fits := func(a answer) bool {
+			return a.of != nil && verifyHistory(got.History, g.attemptsAt(a.of), a.of) == nil
+		}
+		if other, err := choose(those(all, fits), got); err == nil {
+			a = other
+		}
+	}
 	i := slices.IndexFunc(g.tasks, func(t *task) bool { return t.life == a.of })
 	if i < 0 || a.state == unknown {
 		return nil
