@@ -153,6 +153,18 @@ func TestJ11_ReplaceLeavesOnlyTheNewestVersion(t *testing.T) {
 	}
 }
 
+func TestJ11_AnIDNamesTheLastVersionOfARequestWhateverItsPriority(t *testing.T) {
+	for first, last := range map[string]string{"0": "9", "9": "0"} {
+		r := newPoolRig(t, "resultRetentionSeconds=60")
+		r.pushJobs(version("1", first), version("2", "later", "replace"), version("3", last, "replace"))
+		r.fireAfter(state.Second)
+		r.runAll("3")
+		r.idleFor(state.Hour) // the cancel of the first version is forgotten
+		r.seekJobs(admin.SeekTarget{ToBeginning: true})
+		assert.Equal(t, string(r.job("a").Payload), "3")
+	}
+}
+
 func TestJ11_ReplaceWaitsForTheRunningAttemptAndNoOther(t *testing.T) {
 	for _, end := range []string{"completed", "failed", "retry", "dlq", "lost"} {
 		t.Run(end, func(t *testing.T) {
@@ -306,6 +318,35 @@ func TestJ11_ADeadLetterIsNotReplayedBesideTheReplayOfAnotherJobWithItsID(t *tes
 	r.runAll("2")
 }
 
+func TestJ11_NoRetryRunsAVersionThatWasReplaced(t *testing.T) {
+	for retries := range 3 {
+		for _, words := range []string{"replace", "replace later 7"} {
+			r := newPoolRig(t)
+			elsewhere := version("0")
+			elsewhere.Partition = "other"
+			r.wantStatuses("queued", elsewhere)
+			r.pop(1).ack("a=dlq")
+			other := r.job("a").DeadLetter
+			r.wantStatuses("queued", version("1"))
+			r.pop(1).settleJobs("dlq")
+			for range retries {
+				r.retryJob("a")
+				r.pop(1).settleJobs("dlq")
+			}
+			stale := r.job("a").DeadLetter
+			r.idleFor(3 * state.Day) // only the dead letter is left
+			r.pushJobs(version("2", strings.Fields(words)...))
+			r.fireAfter(state.Hour)
+			r.runAll("2")
+			r.reopen()
+			var to deadletter.ReplayTarget
+			_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, stale, to, nil)
+			r.wantCode(err, engine.CodeNotFound)
+			assert.Assert(t, r.isReplayed(other))
+		}
+	}
+}
+
 // isReplayed replays a dead letter, and reports whether that was no duplicate.
 func (r *rig) isReplayed(letter queend.ID) bool {
 	r.Helper()
@@ -329,6 +370,21 @@ func TestJ11_AReplayKeepsItsIDWhileAnyGroupHasNotFinishedIt(t *testing.T) {
 	}
 	r.popFrom("slow", "").settleJobs("completed")
 	r.wantStatuses("queued", version("3"))
+}
+
+func TestJ11_AReplacedReplayKeepsItsOwnID(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.popFrom("other", "").want("a").settleJobs("completed")
+	r.popFrom("own", "").want("a").settleJobs("dlq")
+	letter := r.jobFor("own", "a").DeadLetter
+	assert.Assert(t, r.isReplayed(letter))
+	r.wantStatuses("queued", version("2", "replace"))
+	for _, group := range []string{"other", "own"} {
+		r.popFrom(group, "").want("a").settleJobs("completed")
+	}
+	r.idleFor(2 * state.Hour)
+	r.statesFor("other", "dlq:"+letter.String()+"=cancelled")
 }
 
 func TestJ11_TwoDeadLettersOfTimersWithOneIDAreNotReplayedTogether(t *testing.T) {
@@ -404,6 +460,36 @@ func TestJ2_ALaterJobInheritsNothingWhenBothAreForgotten(t *testing.T) {
 				assert.Assert(r, got.State == want && len(got.Result) == 0 && got.DeadLetter.IsZero(), "%+v", got)
 			}
 		}, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	}
+}
+
+func TestJ1_ARemovedJobKeepsItsIDBesideAnOlderOneThatIsRetained(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1", "retentionEnabled=true", "completedRetentionSeconds=1")
+	r.pushTo("q", "", "slow", "a")
+	r.pop(2).ack("a=completed")
+	r.pass(2 * state.Second)
+	r.wantStatuses("queued", version("2", "9"))
+	r.pass(23 * state.Hour) // so that the name from its push expires long before its outcome
+	r.pop(1).completeWith("a", `"newer"`)
+	r.idleFor(4 * state.Hour)
+	assert.Equal(t, string(r.job("a").Result), `"newer"`)
+}
+
+func TestJ1_AnOlderJobDoesNotTakeItsIDBackByFailingLater(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	for _, payload := range []string{"1", "2"} {
+		r.wantStatuses("queued", version(payload))
+		r.runAll(payload)
+		r.pass(2 * state.Second)
+	}
+	r.seekJobs(admin.SeekTarget{ToBeginning: true})
+	older := r.pop(1)
+	r.pop(1).settleJobs("dlq")
+	older.settleJobs("dlq")
+	r.purgeQ()
+	for range 2 { // with the names, and then with only the dead letters
+		r.idleFor(20 * state.Hour)
+		assert.Equal(t, string(r.job("a").Payload), "2")
 	}
 }
 

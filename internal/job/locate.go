@@ -32,18 +32,12 @@ func (r *reader) subjectOf(job outcome.Job) subject {
 	return s
 }
 
-// hasTimeOf reports whether the time of a removed message can still be read. Its id may outlast that, because the runs
-// before offloaded ones are out of reach.
+// hasTimeOf reports whether the time of a removed message can still be read. It stays for as long as the id.
 func hasTimeOf(p *state.Partition, off queend.Offset) bool {
 	if p == nil || off < p.LocalIDs() || off >= p.End {
 		return false
 	}
-	runs := p.Stored()
-	i := runs.At(off)
-	if i == runs.Len() {
-		return off >= p.TailFrom()
-	}
-	return runs.Get(i).First <= off
+	return p.Runs().At(off) < len(p.Runs()) || off >= p.TailFrom()
 }
 
 // subjectAt returns the subject for a retained message.
@@ -109,8 +103,11 @@ func (r *reader) laterJob(
 		return at, false
 	}
 	last := r.Name(r.queue, wanted.Home, wanted.ID)
-	if pushed != 0 && last.Kind == outcome.Named { // which tells when a job has ended, not when it took the id
-		last = outcome.Entry{}
+	if pushed != 0 && last.Kind == outcome.Named {
+		wasCompared := hasTimeOf(r.State.Partitions.Peek(last.At.Partition), last.At.Offset) // by findMessage
+		if wasCompared || last.Started <= pushed {
+			last = outcome.Entry{}
+		}
 	}
 	if last.Kind == 0 || last.Kind == outcome.Named { // the link of a replay outlasts the name that came with it
 		x := r.NewestByID(g, wanted.Home, wanted.ID)
@@ -129,7 +126,8 @@ func (r *reader) laterJob(
 	isTakenOver := last.Kind == outcome.Renamed || last.Kind == outcome.Held // although an earlier job may fail later
 	for i := 0; i < len(homes) && pushed == 0 && !isTakenOver; i++ {
 		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
-			if letter.FailedAt > taken {
+			isEarlier := letter.Partition == last.At.Partition && letter.Offset < last.At.Offset
+			if letter.FailedAt > taken && !isEarlier {
 				taken = letter.FailedAt
 				last = outcome.Entry{Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
 			}
@@ -161,11 +159,7 @@ func (r *reader) findMessage(
 		}
 		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
 		other := r.follow(g, s)
-		// Of two messages of one request, the first was cancelled by the second, which replaces it.
-		cancel, _ := r.State.CancelOf(p, g, m.Offset)
-		mayBeReplaced := v.State == Cancelled || v.State == ""
-		isSecond := s.pushed == newest.pushed && cancel.Time != s.pushed && mayBeReplaced
-		isNewer := s.pushed > newest.pushed || isSecond || !found
+		isNewer := s.pushed > newest.pushed || !found
 		if order := r.compareOrigins(s.At, newest.At); order != 0 { // an import stores one partition after another
 			isNewer = order > 0
 		}
@@ -192,7 +186,7 @@ func (r *reader) timersOf(wanted outcome.Job) []state.ScheduledJob {
 
 // lettersOf returns the dead letters with an id that concern a group, the oldest first.
 func (r *reader) lettersOf(g *state.Group, p *state.Partition, txn []byte) []*state.DeadLetter {
-	letters, ready := r.svc.deadLetters.At(r.Lookup, p, txn)
+	letters, ready := r.Lookup.DeadLetters(p, txn)
 	r.Needs(ready)
 	return slices.DeleteFunc(letters, func(l *state.DeadLetter) bool { return !concerns(l, g) })
 }
