@@ -142,6 +142,17 @@ func TestWF5_ANewGroupGetsARetriedRunOnce(t *testing.T) {
 	}
 }
 
+func TestWF5_ANewGroupGetsARunThatAnEventBeganOnADeadLetter(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").end("dlq", "")
+	r.retryJob("a")
+	w := r.take("q")
+	w.end("dlq", "")
+	r.runFor(state.Millisecond)
+	r.must(r.trySend("a", "e", "1"))
+	r.replays(string(w.Messages[0].TxnID))
+}
+
 func TestWF5_AGroupThatHasHadARunGetsItsRetryOnlyAfterASeek(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").step("one", "1").end("dlq", "")

@@ -138,9 +138,12 @@ func (all *endings) Cancelled(key *state.AnnotationKey) {
 	}
 }
 
-// Placed notes a child whose new message may expire.
+// Placed notes a child whose new message may expire, and a run that begins on a reserved message, which may have
+// failed already.
 func (all *endings) Placed(run *state.Run) {
-	if p := all.state.Partitions.Peek(run.At.Partition); run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
+	p := all.state.Partitions.Peek(run.At.Partition)
+	mayExpire := run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset)
+	if mayExpire || p.IsReserved(run.At.Offset) {
 		all.note(run.RunKey)
 	}
 }

@@ -38,6 +38,11 @@ func (r Reservations) Within(from, end queend.Offset) Reservations {
 	return r[:sort.Search(len(r), func(i int) bool { return r[i].First >= end })]
 }
 
+// IsReserved reports whether a retained message is for one group only. The partition may be nil.
+func (p *Partition) IsReserved(off queend.Offset) bool {
+	return p != nil && off >= p.Start && len(p.Reservations().Within(off, off+1)) > 0
+}
+
 // CountFor counts the retained messages in [from, end) that are not reserved for another group.
 func (p *Partition) CountFor(group string, from, end queend.Offset) int64 {
 	from, end = max(from, p.Start), min(end, p.End)

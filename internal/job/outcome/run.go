@@ -115,7 +115,7 @@ func (w Writer) Resume(run state.Run, at state.Address) {
 // gets it (WF5). The other groups skip it now, because they may have had an earlier message of the run.
 func (r *Reader) Release(e *engine.Engine, at state.Address) {
 	p, off := r.State.Partitions.Peek(at.Partition), at.Offset
-	if p == nil || off < p.Start || len(p.Reservations().Within(off, off+1)) == 0 {
+	if !p.IsReserved(off) {
 		return
 	}
 	rec := e.Begin()
