@@ -153,6 +153,20 @@ func TestWF5_ANewGroupGetsARunThatAnEventBeganOnADeadLetter(t *testing.T) {
 	r.replays(string(w.Messages[0].TxnID))
 }
 
+func TestWF5_TheEndOfARetriedRunDoesNotWaitForTheNextRound(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").step("one", "1").end("dlq", "")
+	r.retryJob("a")
+	w := r.take("q")
+	r.runFor(state.Millisecond)
+	signal := r.b.Jobs.Endings.Signal
+	for len(signal) > 0 {
+		<-signal
+	}
+	w.end("completed", "")
+	assert.Equal(t, len(signal), 1)
+}
+
 func TestWF5_AGroupThatHasHadARunGetsItsRetryOnlyAfterASeek(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").step("one", "1").end("dlq", "")

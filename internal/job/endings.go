@@ -19,7 +19,7 @@ type endings struct {
 	engine *engine.Engine
 	state  *state.State
 
-	// Signal receives when a parent or a child may be waiting for EndRuns.
+	// Signal receives when a parent, a child or a reserved message may be waiting for EndRuns.
 	Signal chan struct{}
 
 	// The state lock guards these.
@@ -65,7 +65,9 @@ func (all *endings) note(key state.RunKey) {
 	if len(all.Signal) > 0 {
 		return
 	}
-	if run, _ := all.state.Run(key); run.HasParent() || run.Children > run.ChildrenEnded {
+	run, _ := all.state.Run(key)
+	isReserved := all.state.Partitions.Peek(run.At.Partition).IsReserved(run.At.Offset) // a new group would miss it
+	if isReserved || run.HasParent() || run.Children > run.ChildrenEnded {
 		engine.Notify(all.Signal)
 	}
 }
