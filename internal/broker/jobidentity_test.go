@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -387,26 +386,37 @@ func TestJ11_AReplacedReplayKeepsItsOwnID(t *testing.T) {
 	r.statesFor("other", "dlq:"+letter.String()+"=cancelled")
 }
 
+// fileTimer returns the id of a new dead letter, as of a timer that could not push an item.
+func (r *rig) fileTimer(item produce.PushItem) (id queend.ID) {
+	e := r.b.Engine
+	e.Locked(func() {
+		p, rec := r.b.Producer.EnsurePartition(state.DefaultTenant, &item), e.Begin()
+		letter := deadletter.Entry{Failure: deadletter.Failure{At: queend.NoOffset}}
+		letter.Message.Offset, letter.Message.TxnID = queend.NoOffset, item.TxnID
+		letter.Message.Payload = item.Payload
+		r.b.DeadLetters.FileTimer(rec, p, &letter)
+		e.Commit(rec)
+		id = p.Queue.DeadLetters.At(p.Queue.DeadLetters.Len() - 1).ID
+	})
+	return id
+}
+
+func TestJ1_TheDeadLetterOfATimerKeepsItsIDBesideAnOlderOne(t *testing.T) {
+	r := newPoolRig(t, "dedupWindowSeconds=1")
+	r.wantStatuses("queued", version("1"))
+	r.pop(1).settleJobs("dlq")
+	r.pass(2 * state.Second)
+	letter := r.fileTimer(version("2"))
+	r.purgeQ()
+	for range 3 { // with the names, and then with only the dead letters
+		r.idleFor(20 * state.Hour)
+		assert.Equal(t, r.job("a").DeadLetter, letter)
+	}
+}
+
 func TestJ11_TwoDeadLettersOfTimersWithOneIDAreNotReplayedTogether(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
-	e := r.b.Engine
-	var letters []queend.ID
-	for _, payload := range []string{"1", "2"} {
-		e.Locked(func() {
-			item := version(payload)
-			p, rec := r.b.Producer.EnsurePartition(state.DefaultTenant, &item), e.Begin()
-			letter := deadletter.Entry{Failure: deadletter.Failure{At: queend.NoOffset}}
-			letter.Message.Offset, letter.Message.TxnID = queend.NoOffset, item.TxnID
-			letter.Message.Payload = item.Payload
-			r.b.DeadLetters.FileTimer(rec, p, &letter)
-			e.Commit(rec)
-			for id := range e.State.DeadLetters {
-				if !slices.Contains(letters, id) {
-					letters = append(letters, id)
-				}
-			}
-		})
-	}
+	letters := []queend.ID{r.fileTimer(version("1")), r.fileTimer(version("2"))}
 	assert.Assert(t, r.isReplayed(letters[0]))
 	assert.Assert(t, !r.isReplayed(letters[1]))
 	r.runAll("1")

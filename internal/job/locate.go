@@ -126,7 +126,8 @@ func (r *reader) laterJob(
 	isTakenOver := last.Kind == outcome.Renamed || last.Kind == outcome.Held // although an earlier job may fail later
 	for i := 0; i < len(homes) && pushed == 0 && !isTakenOver; i++ {
 		for _, letter := range r.lettersOf(g, homes[i], wanted.ID) {
-			isEarlier := letter.Partition == last.At.Partition && letter.Offset < last.At.Offset
+			hasOffset := letter.Offset != queend.NoOffset // that of a timer has none
+			isEarlier := hasOffset && letter.Partition == last.At.Partition && letter.Offset < last.At.Offset
 			if letter.FailedAt > taken && !isEarlier {
 				taken = letter.FailedAt
 				last = outcome.Entry{Job: outcome.JobAt(homes[i], letter.Offset, wanted.ID)}
