@@ -346,6 +346,19 @@ func TestJ11_NoRetryRunsAVersionThatWasReplaced(t *testing.T) {
 	}
 }
 
+func TestJ11_ReplaceDeletesTheDeadLetterOfAReplayIntoAnotherPartition(t *testing.T) {
+	r := newPoolRig(t)
+	r.wantStatuses("queued", version("1"))
+	r.pop(1).settleJobs("dlq")
+	to := deadletter.ReplayTarget{Partition: new("other")}
+	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.job("a").DeadLetter, to, nil)
+	r.must(err)
+	r.pop(1).ack(string(out.Push.TxnID) + "=dlq")
+	assert.Assert(t, !r.job("a").DeadLetter.IsZero())
+	r.wantStatuses("queued", version("2", "replace"))
+	assert.Equal(t, len(r.b.Engine.State.DeadLetters), 0)
+}
+
 // isReplayed replays a dead letter, and reports whether that was no duplicate.
 func (r *rig) isReplayed(letter queend.ID) bool {
 	r.Helper()

@@ -135,14 +135,14 @@ func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (r
 	return replay, exists
 }
 
-// ReplayIDs returns the transaction ids of the replays of all jobs with an id.
-func (r *Reader) ReplayIDs(links []*state.Partition, home string, id []byte) (ids [][]byte) {
+// ReplaysOfID returns the replays of all jobs with an id.
+func (r *Reader) ReplaysOfID(links []*state.Partition, home string, id []byte) (all []Job) {
 	for _, p := range links {
 		for link := range r.each(p, idKey(home, id), 0) {
-			ids = append(ids, link.To.ID)
+			all = append(all, link.To)
 		}
 	}
-	return ids
+	return all
 }
 
 // HasRivalReplay reports whether another job with the id of a first one has an unfinished replay, in any group. own

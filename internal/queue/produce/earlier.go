@@ -282,12 +282,14 @@ func (x *earlierSearch) unfinished() (found outcome.Unfinished) {
 
 // deadLetters returns those of the earlier jobs, and of their replays.
 func (x *earlierSearch) deadLetters() (all []*state.DeadLetter) {
-	if !x.target.hasDeadLetters() {
+	q := x.target.queue.live
+	if q == nil || q.DeadLetters.Len() == 0 {
 		return nil
 	}
-	for _, txn := range append(x.ReplayIDs(x.jobs.links, x.home, x.item.txn), x.item.txn) {
-		for home := range x.target.homes {
-			letters, ready := x.Lookup.DeadLetters(home.live, txn)
+	own := outcome.Job{Home: x.target.name, ID: x.item.txn}
+	for _, job := range append(x.ReplaysOfID(x.jobs.links, x.home, own.ID), own) {
+		for _, home := range x.plan.svc.Homes(q, job.Home, job.ID) {
+			letters, ready := x.Lookup.DeadLetters(home, job.ID)
 			x.Needs(ready)
 			all = append(all, letters...)
 		}
