@@ -54,6 +54,15 @@ func (s *DeadLetterList) CountBefore(at int64) int {
 	return sort.Search(s.Len(), func(i int) bool { return s.At(i).FailedAt >= at })
 }
 
+// NextStored returns the first offset from one on at which a dead letter is stored, or else end. The list must be that
+// of one queue, whose dead letters are stored in the order of filing.
+func (s *DeadLetterList) NextStored(from, end queend.Offset) queend.Offset {
+	if i := sort.Search(s.Len(), func(i int) bool { return s.At(i).StoredAt >= from }); i < s.Len() {
+		return s.At(i).StoredAt
+	}
+	return end
+}
+
 // All yields the dead letters, the oldest first. The list must not change meanwhile.
 func (s *DeadLetterList) All() iter.Seq[*DeadLetter] {
 	return func(yield func(*DeadLetter) bool) {

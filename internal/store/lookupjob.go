@@ -72,10 +72,13 @@ func (l *IDLookup) DeadLetters(p *state.Partition, txn []byte) (found []*state.D
 		if !m.Found {
 			break
 		}
-		if dl := l.store.state.DeadLetters[m.ID]; dl != nil && dl.Partition == p.ID {
+		lo = m.Offset + 1
+		switch dl := l.store.state.DeadLetters[m.ID]; {
+		case dl == nil: // an id that is replaced whenever it fails leaves many deleted ones
+			lo = p.Queue.DeadLetters.NextStored(lo, internal.End)
+		case dl.Partition == p.ID:
 			found = append(found, dl)
 		}
-		lo = m.Offset + 1
 	}
 	return found, true
 }
