@@ -314,7 +314,7 @@ endef
 
 bench: deps-bench deps-bench-engines build bench-tool ## run the benchmarks that need one node and little disk, or ROWS; results go to bench-report
 	$(if $(BEFORE),$(call build-before,$(BEFORE)))
-	./bin/bench run -rows "$(ROWS)" $(if $(BEFORE),-before bin/queend-before) -out "bench-report/$(ROWS)" -limit 3h
+	./bin/bench run -rows "$(ROWS)" $(if $(BEFORE),-before bin/queend-before) -out "bench-report/$(ROWS)"
 
 bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged load take 3 % more CPU time than at a fixed commit
 	$(call build-before,$(GUARD))

@@ -75,6 +75,7 @@ type runner struct {
 // RunRows measures rows and writes a report.
 func RunRows(ctx context.Context, args []string, out io.Writer) error {
 	r := &runner{}
+	r.Limit = 3 * time.Hour
 	flags := flag.NewFlagSet("run", flag.ContinueOnError)
 	flags.StringVar(&r.out, "out", "", "directory for the report: results.jsonl, report.md and plots; none if empty")
 	flags.StringVar(&r.files, "scenarios", "", "directory of scenario files instead of those that come along")
