@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -365,27 +364,23 @@ func TestJ11_TheSearchForDeadLettersSkipsThoseThatReplaceHasDeleted(t *testing.T
 	r := newPoolRig(t)
 	r.pushTo("q", "", "oldest") // its dead letter keeps the later ones stored
 	r.pop(1).settleJobs("dlq")
-	for range 2000 {
+	for range 20 {
 		r.fileTimer(version("1"))
 	}
 	r.wantStatuses("queued", version("2", "replace"))
 	r.pop(1).settleJobs("dlq")
-	last, s, id := r.job("a").DeadLetter, r.b.Engine.State, []byte("a")
+	s := r.b.Engine.State
+	last := s.DeadLetters[r.job("a").DeadLetter]
 	var found []*state.DeadLetter
-	forOne, forAll := time.Hour, time.Hour
-	for range 10 { // the shortest times do not depend on the load
-		r.must(r.b.Store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
-			p, began := s.Partitions.Get(s.DeadLetters[last].Partition), time.Now()
-			lookup.Find(p.Queue.DeadLetterPartition, id, 0, 0, s.DeadLetters[last].StoredAt)
-			forOne, began = min(forOne, time.Since(began)), time.Now()
-			found, ready = lookup.DeadLetters(p, id)
-			forAll = min(forAll, time.Since(began))
-			return ready
-		}))
-	}
+	r.must(r.b.Store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+		found, ready = lookup.DeadLetters(s.Partitions.Get(last.Partition), []byte("a"))
+		return ready
+	}))
 	assert.Equal(t, len(found), 1)
-	assert.Equal(t, found[0].ID, last)
-	assert.Assert(t, forAll < 50*forOne, "the search took %v, and one look-up %v", forAll, forOne)
+	assert.Equal(t, found[0], last)
+	letters, end := &last.Queue.DeadLetters, last.StoredAt+1
+	assert.Equal(t, letters.NextStored(letters.At(0).StoredAt+1, end), last.StoredAt)
+	assert.Equal(t, letters.NextStored(end, end), end)
 }
 
 // isReplayed replays a dead letter, and reports whether that was no duplicate.
