@@ -126,18 +126,20 @@ func parseKeys(body []byte, accepted []string) (keys []*publicKey, dropped []dro
 }
 
 func parseKey(m jwkset.JWKMarshal) (*publicKey, error) {
+	isForSignatures := slices.Contains(m.KEYOPS, jwkset.KeyOpVerify) || slices.Contains(m.KEYOPS, jwkset.KeyOpSign)
 	switch {
 	case m.KTY == jwkset.KtyOct:
 		return nil, errors.New("it is a secret, and a published secret proves nothing")
 	case m.USE != "" && m.USE != jwkset.UseSig:
 		return nil, fmt.Errorf(`its use is %q, not "sig"`, m.USE)
-	case len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) && !slices.Contains(m.KEYOPS, jwkset.KeyOpsSign):
+	case len(m.KEYOPS) > 0 && !isForSignatures:
 		return nil, fmt.Errorf("its key_ops are %q, which are not for signatures", m.KEYOPS)
 	}
 	// Only the key material is parsed. Certificates and thumbprints add no trust beyond the URL's,
 	// and some providers write them in ways that the library rejects.
 	bare := jwkset.JWKMarshal{KTY: m.KTY, CRV: m.CRV, X: m.X, Y: m.Y, N: m.N, E: m.E}
-	parsed, err := jwkset.NewJWKFromMarshal(bare, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{SkipAll: true})
+	options := jwkset.JWKReadOptions{Validate: jwkset.JWKValidateOptions{SkipAll: true}}
+	parsed, err := jwkset.NewJWKFromMarshal(bare, options)
 	if err != nil {
 		return nil, err
 	}
