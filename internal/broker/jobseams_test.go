@@ -111,6 +111,24 @@ func TestJ10_AnAckWithoutALeaseRewritesNoAttempt(t *testing.T) {
 	assert.DeepEqual(t, r.history("a"), []string{"1 failed w1 KeyError"})
 }
 
+func TestJ10_AnAckWithoutALeaseCompletesNoAttemptWhoseEntryHasExpired(t *testing.T) {
+	for _, ack := range []string{"a=failed:KeyError", "a=retry"} {
+		r := newPoolRig(t, "resultRetentionSeconds=3600")
+		r.wantStatuses("queued", version("1"))
+		held := r.popBy("w1", 1)
+		held.ack(ack)
+		r.idleFor(3 * state.Hour)
+		item := consume.AckItem{
+			TxnID: []byte("a"), Partition: held.Messages[0].PartitionUUID.String(), Signal: consume.Completed, DelayMS: -1,
+		}
+		_, err := r.b.Consumer.Ack(t.Context(), state.DefaultTenant, "", []consume.AckItem{item})
+		r.must(err)
+		r.states("a=completed")
+		assert.Equal(t, len(r.history("a")), 0, ack)
+		assert.Equal(t, r.job("a").Attempts, int64(1))
+	}
+}
+
 func TestJ10_ARefusedAckEndsNoAttempt(t *testing.T) {
 	r := newPoolRig(t, "leaseTime=60", "maxWaitTimeSeconds=1")
 	r.wantStatuses("queued", version("1"))

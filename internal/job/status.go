@@ -174,7 +174,7 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 		letter = nil
 	}
 	v.ending, v.State = end, endStates[end.Kind]
-	switch isInCursor := end.Kind == outcome.Completed && end.End != 0 && end.Started == 0; {
+	switch isInCursor := end.Kind == outcome.Completed && end.End != 0 && end.Attempts == 0; {
 	case v.State == "":
 		v.State = r.withoutRecord(g, p, s, end.End != 0)
 	case v.State != Done && !isInCursor && end.Time != outcome.Implied: // those ranges have no times

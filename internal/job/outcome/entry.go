@@ -126,9 +126,18 @@ const (
 // Ended returns an entry for a job with what its group knew of it.
 func Ended(kind Kind, p *state.Partition, off queend.Offset, id []byte, job *state.JobState) Entry {
 	return Entry{
-		Kind: kind, Job: JobAt(p, off, id), Started: job.Claimed, Attempts: int64(job.Deliveries),
+		Kind: kind, Job: JobAt(p, off, id), Started: startOf(kind, job), Attempts: int64(job.Deliveries),
 		Failures: int64(job.Failures), Worker: job.Worker.String(), Error: job.Error.String(),
 	}
+}
+
+// startOf returns the Started of an end. An ack without a lease can complete a job whose last attempt is over, and then
+// must not pass for the end of that attempt (J10).
+func startOf(kind Kind, job *state.JobState) int64 {
+	if kind == Completed && !job.Unacked {
+		return 0
+	}
+	return job.Claimed
 }
 
 // CancelledBy is Ended for the job of an annotation.

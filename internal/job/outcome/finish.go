@@ -237,7 +237,7 @@ func (f *finisher) completeJobs(x *Entry) {
 			x.End = x.At.Offset + 1
 		}
 		job := f.standing(x.At.Offset)
-		x.Started, x.Attempts, x.Failures = job.Claimed, int64(job.Deliveries), int64(job.Failures)
+		x.Started, x.Attempts, x.Failures = startOf(Completed, &job), int64(job.Deliveries), int64(job.Failures)
 		x.Worker = job.Worker.String()
 		if f.AutoAck {
 			x.Started, x.Attempts, x.Worker = f.w.rec.Timestamp, x.Attempts+1, f.Worker
