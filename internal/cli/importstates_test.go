@@ -269,3 +269,25 @@ func TestARestoredJobDoesNotTakeItsIDBackFromALaterOne(t *testing.T) {
 	u.restoreAll()
 	assert.Equal(t, s.jobsFor("g", "a b"), "a=completed:2 b=waiting")
 }
+
+// The message id of a delayed job is older than that of a job which is pushed before it fires.
+func TestAnIDNamesTheJobThatWasStoredLastAfterEveryImport(t *testing.T) {
+	t.Parallel()
+	from := jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes priorities=true dedupWindowSeconds=0")
+	ids := []string{"0", "5"}
+	for i, id := range ids {
+		from.push(id, members{"priority": 5 * i, "delayMs": 600_000})
+		from.push(id, members{"priority": 5 - 5*i})
+		from.attempt("completed", nil)
+		from.call(http.MethodPost, "/jobs/q/"+id+"/retry", nil, members{})
+		from.attempt("dlq", nil)
+	}
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		to.importLines(from.do("export"))
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/0", nil, nil)["state"], "failed")
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/5", nil, nil)["state"], "failed")
+		from = to
+	}
+}

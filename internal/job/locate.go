@@ -161,9 +161,6 @@ func (r *reader) findMessage(
 		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
 		other := r.follow(g, s)
 		isNewer := s.pushed > newest.pushed || !found
-		if order := r.compareOrigins(s.At, newest.At); order != 0 { // an import stores one partition after another
-			isNewer = order > 0
-		}
 		isFirstUnfinished := other.State.unfinished() && !v.State.unfinished()
 		isNewerOfAKind := isNewer && other.State.unfinished() == v.State.unfinished()
 		if isFirstUnfinished || isNewerOfAKind {

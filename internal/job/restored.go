@@ -1,7 +1,6 @@
 package job
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -92,20 +91,6 @@ func (r *reader) originOf(at state.Address) queend.ID {
 	m, _ := r.message(r.State.Partitions.Peek(at.Partition), at.Offset)
 	_, origin := header.SplitOrigin(m.Headers)
 	return origin.ID
-}
-
-// compareOrigins compares the first pushes of two copies, whose ids begin with their times. It returns 0 unless both
-// are retained copies.
-func (r *reader) compareOrigins(a, b state.Address) int {
-	isRetained := func(at state.Address) bool { return retains(r.State.Partitions.Peek(at.Partition), at.Offset) }
-	if !isRetained(a) || !isRetained(b) {
-		return 0
-	}
-	first, second := r.originOf(a), r.originOf(b)
-	if first.IsZero() || second.IsZero() {
-		return 0
-	}
-	return bytes.Compare(first[:], second[:])
 }
 
 // letterOfOriginal returns the dead letter of a copy, or nil. It outlives the entry that leads to the original.

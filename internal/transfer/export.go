@@ -366,14 +366,14 @@ func (e *exporter) queue(name string) error {
 	}
 	partitions := slices.DeleteFunc(remote.SelectPartitions(&q, e.onlyPartition),
 		func(partition string) bool { return e.undo != nil && !e.undo.lostMessagesOf(partition) })
-	for some := range slices.Chunk(partitions, pagesAhead) {
+	for some := range slices.Chunk(byPool(partitions), pagesAhead) {
 		pages, err := e.firstPages(name, some)
 		if err != nil {
 			return err
 		}
-		for i, partition := range some {
-			if err := e.partition(name, partition, pages[i]); err != nil {
-				return fmt.Errorf("partition %q: %w", partition, err)
+		for i, pool := range some {
+			if err := e.pool(name, pool, pages[i]); err != nil {
+				return err
 			}
 		}
 	}
@@ -386,14 +386,14 @@ const (
 	firstPageBytes = 32 << 10
 )
 
-// firstPages saves a request for each small partition. It does so only for a restore, whose source does not change.
-// Otherwise, or if the response was full, a page has no records.
-func (e *exporter) firstPages(queue string, partitions []string) (pages []client.Fetched, err error) {
-	pages, from := make([]client.Fetched, len(partitions)), make([]client.Position, len(partitions))
+// firstPages saves a request for the first partition of each pool, if that is small. It does so only for a restore,
+// whose source does not change. Otherwise, or if the response was full, a page has no records.
+func (e *exporter) firstPages(queue string, pools [][]string) (pages []client.Fetched, err error) {
+	pages, from := make([]client.Fetched, len(pools)), make([]client.Position, len(pools))
 	for round := 0; round < 2 && e.undo != nil; round++ { // the first may only tell where they start
-		for i, name := range partitions {
+		for i, pool := range pools {
 			from[i] = client.Position{
-				Queue: queue, Partition: name, Offset: pages[i].LogStartOffset,
+				Queue: queue, Partition: pool[0], Offset: pages[i].LogStartOffset,
 				MaxBytes: firstPageBytes, OriginalIDs: true,
 			}
 		}
@@ -407,9 +407,9 @@ func (e *exporter) firstPages(queue string, partitions []string) (pages []client
 	return pages, err
 }
 
-// partition writes the messages that the partition held at the first read, except
+// partition yields the messages that the partition held at the first read, except
 // those that retention removes in the meantime. f is that read, if it has records.
-func (e *exporter) partition(queue, name string, f client.Fetched) (err error) {
+func (e *exporter) partition(queue, name string, f client.Fetched, yield func(*exportLine) bool) (err error) {
 	var page completionPage
 	var at, end int64
 	for first := true; first || at < end; first = false {
@@ -443,8 +443,8 @@ func (e *exporter) partition(queue, name string, f client.Fetched) (err error) {
 			if err := e.addGroups(&v, &page); err != nil {
 				return err
 			}
-			if err := e.line(v); err != nil {
-				return err
+			if !yield(&v) {
+				return nil
 			}
 		}
 		e.progress.Update("%d messages exported", e.messages)
