@@ -146,6 +146,28 @@ func TestAnImportKeepsWhatAReplayAndAnErasureNeedOfARun(t *testing.T) {
 	to.wantRun("parent", "suspended children child=completed")
 }
 
+func TestANewGroupGetsARetriedRunOnceAfterAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.pushWorkflow("a", 0)
+	from.takeJob("q").firstStep("1").ack("dlq", nil)
+	from.post("/api/v1/jobs/q/a/retry", map[string]any{})
+	last := from.takeJob("q")
+	last.ack("completed", nil)
+	from.broker.Jobs.EndRuns(engine.Request)
+	export := from.do("export")
+	to.importLines(export)
+	to.importLines(export)
+
+	for _, s := range []*testBroker{from, to} {
+		var popped struct{ Messages []takenJob }
+		query := url.Values{"consumerGroup": {"new"}, "subscriptionMode": {"all"}, "batch": {"10"}}
+		assert.NilError(t, s.client().Get(t.Context(), "/api/v1/pop/queue/q", query, &popped))
+		assert.Equal(t, len(popped.Messages), 1)
+		assert.Equal(t, popped.Messages[0].TransactionID, last.TransactionID)
+	}
+}
+
 func TestADeadLetterKeepsItsStepsWithoutItsMessage(t *testing.T) {
 	t.Parallel()
 	from, to := newTestBroker(t), newTestBroker(t)

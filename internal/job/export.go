@@ -18,7 +18,7 @@ import (
 
 // Record is an outcome in an export. Its times are wall times or 0, and its texts are not encrypted.
 type Record struct {
-	Kind  string // a value of recordKinds, or timerCancelled
+	Kind  string // a value of recordKinds, timerCancelled or superseded
 	Group string // "": all groups
 	Place
 	Ranges             []state.OffsetRange // of Partition, in order, if it is about many messages and has no id
@@ -46,7 +46,11 @@ var recordKinds = map[outcome.Kind]string{
 	outcome.Suspended: "suspended",
 }
 
-const timerCancelled = "timerCancelled"
+// These kinds of a Record are not stored as outcomes.
+const (
+	timerCancelled = "timerCancelled"
+	superseded     = "superseded"
+)
 
 // MaxRanges bounds the ranges of one Record.
 const MaxRanges = 256
@@ -54,7 +58,8 @@ const MaxRanges = 256
 // exportSteps are the parts of an export. Each returns some records from a place on, and the place after them. The
 // names come last, so that they count before those that the import of the others adds.
 var exportSteps = [...]func(*reader, place) ([]Record, place){
-	(*reader).exportEntries, (*reader).exportImplied, (*reader).exportProgress, (*reader).exportNames,
+	(*reader).exportEntries, (*reader).exportImplied, (*reader).exportSuperseded, (*reader).exportProgress,
+	(*reader).exportNames,
 }
 
 // Export returns a page of the outcomes that a queue's jobs have now, and where the next begins, or "" at the end.
@@ -260,6 +265,29 @@ func (r *reader) placeOf(job outcome.Job) Place {
 		return Place{Ref{p.Name, job.ID}, job.At.Offset}
 	}
 	return Place{Ref{job.Home, job.ID}, queend.NoOffset}
+}
+
+// supersededPerHold is how many messages one hold of the lock examines for exportSuperseded.
+const supersededPerHold = 4096
+
+// exportSuperseded returns the next ranges of messages that their runs have left behind (WF5).
+func (r *reader) exportSuperseded(at place) (records []Record, next place) {
+	walk := r.queue.WalkFrom(at.partition)
+	for p := range r.State.Partitions.Views(slices.Values(walk.Next(searchStep))) {
+		from := p.Start
+		if p.ID == at.partition {
+			from = max(from, at.offset)
+		}
+		if from < p.End && r.State.HasSuperseded(p) {
+			end := min(from+supersededPerHold, p.End)
+			ranges := outcome.SupersededRanges(r.State, p, from, end)
+			return withRanges(Record{Kind: superseded}, p, slices.Values(ranges)), place{at.source, p.ID, end}
+		}
+	}
+	if walk.Done() {
+		return nil, place{source: at.source + 1}
+	}
+	return nil, place{source: at.source, partition: walk.From}
 }
 
 // exportProgress returns the next progress that is still in memory.

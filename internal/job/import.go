@@ -44,7 +44,7 @@ func (svc *Service) Import(ctx context.Context, scope Scope, records []Record) (
 	return stored, cmp.Or(err, svc.engine.AwaitAll(ctx))
 }
 
-// kind returns 0 for timerCancelled and for an unknown name.
+// kind returns 0 for timerCancelled, for superseded and for an unknown name.
 func (x *Record) kind() outcome.Kind {
 	for kind, name := range recordKinds {
 		if name == x.Kind {
@@ -62,7 +62,7 @@ func (x *Record) check(queue string) error {
 	annotation := state.AnnotationKey{Timer: x.Timer, Group: x.Group}
 	namesTimer := x.Timer != "" && x.Group != "" && annotation.Fits()
 	switch {
-	case x.kind() == 0 && !cancelsTimer:
+	case x.kind() == 0 && !cancelsTimer && x.Kind != superseded:
 		return badRequest("%.64q is no outcome of a job", x.Kind)
 	case cancelsTimer && !namesTimer:
 		return badRequest("the outcome %s needs a group and the key of a timer", x.Kind)
@@ -70,7 +70,7 @@ func (x *Record) check(queue string) error {
 		return badRequest("the outcome %s needs first and to", x.Kind)
 	case len(x.Ranges) > 0:
 		return cmp.Or(x.checkRanges(), engine.CheckNames(queue, x.Partition, x.Group))
-	case x.kind() == outcome.Skipped, x.kind() == outcome.Reopened, x.kind() == outcome.Suspended:
+	case x.kind() == outcome.Skipped, x.kind() == outcome.Reopened, x.kind() == outcome.Suspended, x.Kind == superseded:
 		return badRequest("the outcome %s needs ranges", x.Kind)
 	case x.Time == 0:
 		return badRequest("the outcome %s of %.200q needs a time", x.Kind, x.ID)
@@ -86,7 +86,7 @@ func (x *Record) check(queue string) error {
 func (x *Record) checkRanges() error {
 	kind := x.kind()
 	isEnd := endStates[kind] != "" && kind != outcome.Replayed
-	if !isEnd && kind != outcome.Reopened {
+	if !isEnd && kind != outcome.Reopened && x.Kind != superseded {
 		return badRequest("the outcome %s cannot have ranges", x.Kind)
 	}
 	if len(x.Ranges) > MaxRanges || len(x.Value) > 0 {
@@ -157,7 +157,7 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 	if isName {
 		owner = outcome.AllGroups(r.queue)
 	}
-	isNew := entry.Kind.IsHistory() || entry.Kind == outcome.Suspended
+	isNew := entry.Kind.IsHistory() || entry.Kind == outcome.Suspended || x.Kind == superseded
 	isUnreadable := isNew && !r.svc.engine.IsUpgraded() // for an older member of the cluster
 	if owner == nil || isUnreadable {
 		return
@@ -189,8 +189,9 @@ func (r *reader) importRanges(rec *state.Record, w outcome.Writer, like outcome.
 	if p == nil || x.Ranges[len(x.Ranges)-1].End > p.End {
 		return
 	}
-	if like.Kind == outcome.Suspended {
+	if x.Kind == superseded {
 		outcome.SupersedeRetained(r.State, rec, p, x.Ranges)
+		return
 	}
 	for _, entry := range w.Join(like, p.ID, x.Ranges) {
 		r.Import(w, &entry)

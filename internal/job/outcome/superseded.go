@@ -85,6 +85,21 @@ func (x *Superseded) Passes(s *state.State, p *state.Partition, pos *delivery.Po
 	return x.Has(s, p, off) && pos.Standing(p, off).Deliveries == 0
 }
 
+// SupersededRanges returns the superseded messages in [from, end), in order.
+func SupersededRanges(s *state.State, p *state.Partition, from, end queend.Offset) (ranges []state.OffsetRange) {
+	var x Superseded
+	for off := from; off < end; off++ {
+		switch last := len(ranges) - 1; {
+		case !x.Has(s, p, off):
+		case last >= 0 && ranges[last].End == off:
+			ranges[last].End++
+		default:
+			ranges = append(ranges, state.OffsetRange{From: off, End: off + 1})
+		}
+	}
+	return ranges
+}
+
 // SweepSuperseded examines up to n rows after the one with a name, and adds the removal of those whose messages are
 // gone. It returns the name to go on with, which is "" after the last.
 func SweepSuperseded(s *state.State, rec *state.Record, after string, n int) (next string) {
