@@ -291,3 +291,38 @@ func TestAnIDNamesTheJobThatWasStoredLastAfterEveryImport(t *testing.T) {
 		from = to
 	}
 }
+
+func TestARemovedJobDoesNotTakeItsIDBackInAnImport(t *testing.T) {
+	t.Parallel()
+	from := jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.drain("g")
+	from.push("a", nil)
+	from.push("a", members{"replace": true, "delayMs": 600_000})
+	from.do("queue purge q -yes")
+	from.call(http.MethodPost, "/jobs/q/a/retry", nil, members{})
+	from.attempt("completed", nil)
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		to.importLines(from.do("export"))
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/a", nil, nil)["state"], "completed")
+		from = to
+	}
+}
+
+func TestTheCancelOfATimerDoesNotReachItsNextScheduleInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.drain("g")
+	schedule := members{"operations": []members{
+		{"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "MQ==", "delayMs": 600_000},
+	}}
+	from.post("/api/v1/timers", schedule)
+	from.call(http.MethodPost, "/jobs/q/a/cancel", nil, members{"group": "g"})
+	from.post("/api/v1/timers", schedule)
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", nil, nil)["state"], "scheduled")
+	}
+}

@@ -184,8 +184,35 @@ func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
 			attempt.Place = record.Place
 			records = append(records, attempt)
 		}
+		records = append(records, r.nameOfSuccessor(owner, x.Job)...)
 	}
 	return records
+}
+
+// nameOfSuccessor returns a name for the retained message that has taken the id of a job without one, unless it has a
+// name. An import stores the end of that job after the message, so the job would otherwise count as the later one.
+func (r *reader) nameOfSuccessor(owner *state.Group, job outcome.Job) []Record {
+	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
+		return nil
+	}
+	var last subject
+	homes := r.homes(job.Home, job.ID)
+	for _, p := range homes {
+		m, ready := r.Lookup.FindLast(p, job.ID, r.Now, max(p.Start, p.LocalIDs()), p.End-1)
+		if !r.Needs(ready) || !m.Found {
+			continue
+		}
+		if s := r.subjectOf(outcome.JobAt(p, m.Offset, job.ID)); s.pushed > last.pushed {
+			last = s
+		}
+	}
+	if last.pushed == 0 {
+		return nil
+	}
+	if at, isLater := r.laterJob(owner, homes, job, last.pushed); isLater && at != last.At {
+		return nil
+	}
+	return []Record{{Kind: recordKinds[outcome.Renamed], Place: r.placeOf(last.Job), Time: last.pushed}}
 }
 
 // recordsOfAttempt returns the record for an entry of a history, if its message is retained.
@@ -346,14 +373,19 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 		return nil, "", badRequest("after is not the next of a page")
 	}
 	err = r.plan(func() error {
-		from.Queue = cmp.Or(r.queue, &state.Queue{}).ID
+		records, next, from.Queue = nil, "", cmp.Or(r.queue, &state.Queue{}).ID
+		examined := 0
 		for annotation := range r.State.AnnotationsFrom(from) {
 			if annotation.Queue != from.Queue {
 				break
 			}
-			if len(records) == examinedPerHold {
+			if examined == examinedPerHold {
 				next = fmt.Sprintf("%s%x.%x", timerPlace, annotation.Timer, annotation.Group)
 				break
+			}
+			examined++
+			if r.isRescheduled(&annotation) {
+				continue
 			}
 			records = append(records, Record{
 				Kind: timerCancelled, Group: annotation.Group, Time: r.State.Clock.Wall(annotation.Time),
@@ -364,4 +396,14 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 		return nil
 	})
 	return records, next, err
+}
+
+// isRescheduled reports whether the cancel of a timer is about an earlier body than the one that its key has now.
+func (r *reader) isRescheduled(cancel *state.JobAnnotation) bool {
+	t, pending := r.State.Timers.Get(state.Key{Tenant: r.queue.Tenant, Space: r.queue.Name, Name: cancel.Timer})
+	if !pending {
+		return false
+	}
+	job, found := r.LoadTimer(t)
+	return found && !job.Message.IsCancelledBy(cancel)
 }
