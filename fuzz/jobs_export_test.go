@@ -96,21 +96,24 @@ func (r *jobRun) mayChangeInImport(original *job.Job, t *task) bool {
 		return true
 	case isEnding && !original.CancelRequested: // it is replaced, and an import does not move its lease
 		return true
-	case isEnding && r.hasLaterTimer(t): // it ends, so the id passes on
+	case isEnding && r.hasSuccessor(t): // it ends, so the id passes on
 		return true
 	case t == nil:
 		return original.State == skipped && original.Offset == queend.NoOffset
 	case t.removed:
 		return !t.life.end.hasOwn || r.running(t)
 	}
-	return t.first != nil && t.life.isOrphan // an export lacks the links of a deleted group
+	return false
 }
 
-// hasLaterTimer reports whether a timer has the id of a task, or has taken it by being cancelled since (J1).
-func (m *jobModel) hasLaterTimer(t *task) bool {
+// hasSuccessor reports whether a timer has the id of a task, or another job has taken it since (J1).
+func (m *jobModel) hasSuccessor(t *task) bool {
 	n := t.root().name()
-	isLater := func(j *modelJob) bool { return j.cancelled.end.at >= t.pushed }
-	return len(withName(m.scheduled, n)) > 0 || slices.ContainsFunc(withName(m.unfired, n), isLater)
+	wasCancelledSince := func(j *modelJob) bool { return j.cancelled.end.at >= t.pushed }
+	wasPushedSince := func(j *modelJob) bool { return j != t.root() && j.tookAt() >= t.root().tookAt() }
+	return len(withName(m.scheduled, n)) > 0 ||
+		slices.ContainsFunc(withName(m.unfired, n), wasCancelledSince) ||
+		slices.ContainsFunc(withName(m.jobs, n), wasPushedSince)
 }
 
 // mayExpire reports whether an id has a pending message with a lifetime. The command measures that by the system clock,

@@ -326,3 +326,18 @@ func TestTheCancelOfATimerDoesNotReachItsNextScheduleInAnImport(t *testing.T) {
 		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", nil, nil)["state"], "scheduled")
 	}
 }
+
+func TestTheReplayOfADeletedGroupKeepsItsFirstIDInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.run("a", "dlq", nil)
+	retried := from.call(http.MethodPost, "/jobs/q/a/retry", nil, members{})
+	replay := retried["message"].(members)["transactionId"].(string)
+	from.call(http.MethodDelete, "/consumer-groups/g", nil, nil)
+	from.attempt("completed", nil)
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/"+replay, nil, nil)["id"], "a")
+	}
+}

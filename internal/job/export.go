@@ -140,7 +140,8 @@ func (r *reader) exportEntries(at place) (records []Record, next place) {
 	for ; off < min(from+examinedPerHold, outcomePartition.End) && size < maxValueBytes; off++ {
 		entry := r.At(outcomePartition, off)
 		entry.VoidUnknown()
-		if recordKinds[entry.Kind] != "" && entry.Group == owner.ID {
+		applies := entry.Group == owner.ID || entry.LeadsBack() // the first id of a replay outlives its group
+		if recordKinds[entry.Kind] != "" && applies {
 			for _, x := range r.recordsOf(owner, &entry) {
 				records, size = append(records, x), size+x.size()
 			}
