@@ -210,7 +210,7 @@ var otherWords = map[string]string{
 	"POST /internal/import":                                       "maintenance subscriptionTimestamp",
 
 	"POST /internal/export/jobs": "cancelled completed deadLettered dropped expired failed held log lost named " +
-		"suspended postponed progress reopened replayed skipped timerCancelled",
+		"suspended postponed progress reopened replayed skipped superseded timerCancelled",
 }
 
 // fieldInSpan matches a code span that is one name, a name with a value, or a name in a JSON object.
