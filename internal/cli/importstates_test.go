@@ -269,3 +269,75 @@ func TestARestoredJobDoesNotTakeItsIDBackFromALaterOne(t *testing.T) {
 	u.restoreAll()
 	assert.Equal(t, s.jobsFor("g", "a b"), "a=completed:2 b=waiting")
 }
+
+// The message id of a delayed job is older than that of a job which is pushed before it fires.
+func TestAnIDNamesTheJobThatWasStoredLastAfterEveryImport(t *testing.T) {
+	t.Parallel()
+	from := jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes priorities=true dedupWindowSeconds=0")
+	ids := []string{"0", "5"}
+	for i, id := range ids {
+		from.push(id, members{"priority": 5 * i, "delayMs": 600_000})
+		from.push(id, members{"priority": 5 - 5*i})
+		from.attempt("completed", nil)
+		from.call(http.MethodPost, "/jobs/q/"+id+"/retry", nil, members{})
+		from.attempt("dlq", nil)
+	}
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		to.importLines(from.do("export"))
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/0", nil, nil)["state"], "failed")
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/5", nil, nil)["state"], "failed")
+		from = to
+	}
+}
+
+func TestARemovedJobDoesNotTakeItsIDBackInAnImport(t *testing.T) {
+	t.Parallel()
+	from := jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.drain("g")
+	from.push("a", nil)
+	from.push("a", members{"replace": true, "delayMs": 600_000})
+	from.do("queue purge q -yes")
+	from.call(http.MethodPost, "/jobs/q/a/retry", nil, members{})
+	from.attempt("completed", nil)
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		to.importLines(from.do("export"))
+		assert.Equal(t, to.call(http.MethodGet, "/jobs/q/a", nil, nil)["state"], "completed")
+		from = to
+	}
+}
+
+func TestTheCancelOfATimerDoesNotReachItsNextScheduleInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.drain("g")
+	schedule := members{"operations": []members{
+		{"op": "schedule", "queue": "q", "timerKey": "k", "txn": "a", "payload": "MQ==", "delayMs": 600_000},
+	}}
+	from.post("/api/v1/timers", schedule)
+	from.call(http.MethodPost, "/jobs/q/a/cancel", nil, members{"group": "g"})
+	from.post("/api/v1/timers", schedule)
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", nil, nil)["state"], "scheduled")
+	}
+}
+
+func TestTheReplayOfADeletedGroupKeepsItsFirstIDInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes")
+	from.run("a", "dlq", nil)
+	retried := from.call(http.MethodPost, "/jobs/q/a/retry", nil, members{})
+	replay := retried["message"].(members)["transactionId"].(string)
+	from.call(http.MethodDelete, "/consumer-groups/g", nil, nil)
+	from.attempt("completed", nil)
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/"+replay, nil, nil)["id"], "a")
+	}
+}

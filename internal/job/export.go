@@ -18,7 +18,7 @@ import (
 
 // Record is an outcome in an export. Its times are wall times or 0, and its texts are not encrypted.
 type Record struct {
-	Kind  string // a value of recordKinds, or timerCancelled
+	Kind  string // a value of recordKinds, timerCancelled or superseded
 	Group string // "": all groups
 	Place
 	Ranges             []state.OffsetRange // of Partition, in order, if it is about many messages and has no id
@@ -46,7 +46,11 @@ var recordKinds = map[outcome.Kind]string{
 	outcome.Suspended: "suspended",
 }
 
-const timerCancelled = "timerCancelled"
+// These kinds of a Record are not stored as outcomes.
+const (
+	timerCancelled = "timerCancelled"
+	superseded     = "superseded"
+)
 
 // MaxRanges bounds the ranges of one Record.
 const MaxRanges = 256
@@ -54,7 +58,8 @@ const MaxRanges = 256
 // exportSteps are the parts of an export. Each returns some records from a place on, and the place after them. The
 // names come last, so that they count before those that the import of the others adds.
 var exportSteps = [...]func(*reader, place) ([]Record, place){
-	(*reader).exportEntries, (*reader).exportImplied, (*reader).exportProgress, (*reader).exportNames,
+	(*reader).exportEntries, (*reader).exportImplied, (*reader).exportSuperseded, (*reader).exportProgress,
+	(*reader).exportNames,
 }
 
 // Export returns a page of the outcomes that a queue's jobs have now, and where the next begins, or "" at the end.
@@ -135,7 +140,8 @@ func (r *reader) exportEntries(at place) (records []Record, next place) {
 	for ; off < min(from+examinedPerHold, outcomePartition.End) && size < maxValueBytes; off++ {
 		entry := r.At(outcomePartition, off)
 		entry.VoidUnknown()
-		if recordKinds[entry.Kind] != "" && entry.Group == owner.ID {
+		applies := entry.Group == owner.ID || entry.LeadsBack() // the first id of a replay outlives its group
+		if recordKinds[entry.Kind] != "" && applies {
 			for _, x := range r.recordsOf(owner, &entry) {
 				records, size = append(records, x), size+x.size()
 			}
@@ -179,8 +185,35 @@ func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
 			attempt.Place = record.Place
 			records = append(records, attempt)
 		}
+		records = append(records, r.nameOfSuccessor(owner, x.Job)...)
 	}
 	return records
+}
+
+// nameOfSuccessor returns a name for the retained message that has taken the id of a job without one, unless it has a
+// name. An import stores the end of that job after the message, so the job would otherwise count as the later one.
+func (r *reader) nameOfSuccessor(owner *state.Group, job outcome.Job) []Record {
+	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
+		return nil
+	}
+	var last subject
+	homes := r.homes(job.Home, job.ID)
+	for _, p := range homes {
+		m, ready := r.Lookup.FindLast(p, job.ID, r.Now, max(p.Start, p.LocalIDs()), p.End-1)
+		if !r.Needs(ready) || !m.Found {
+			continue
+		}
+		if s := r.subjectOf(outcome.JobAt(p, m.Offset, job.ID)); s.pushed > last.pushed {
+			last = s
+		}
+	}
+	if last.pushed == 0 {
+		return nil
+	}
+	if at, isLater := r.laterJob(owner, homes, job, last.pushed); isLater && at != last.At {
+		return nil
+	}
+	return []Record{{Kind: recordKinds[outcome.Renamed], Place: r.placeOf(last.Job), Time: last.pushed}}
 }
 
 // recordsOfAttempt returns the record for an entry of a history, if its message is retained.
@@ -262,6 +295,29 @@ func (r *reader) placeOf(job outcome.Job) Place {
 	return Place{Ref{job.Home, job.ID}, queend.NoOffset}
 }
 
+// supersededPerHold is how many messages one hold of the lock examines for exportSuperseded.
+const supersededPerHold = 4096
+
+// exportSuperseded returns the next ranges of messages that their runs have left behind (WF5).
+func (r *reader) exportSuperseded(at place) (records []Record, next place) {
+	walk := r.queue.WalkFrom(at.partition)
+	for p := range r.State.Partitions.Views(slices.Values(walk.Next(searchStep))) {
+		from := p.Start
+		if p.ID == at.partition {
+			from = max(from, at.offset)
+		}
+		if from < p.End && r.State.HasSuperseded(p) {
+			end := min(from+supersededPerHold, p.End)
+			ranges := outcome.SupersededRanges(r.State, p, from, end)
+			return withRanges(Record{Kind: superseded}, p, slices.Values(ranges)), place{at.source, p.ID, end}
+		}
+	}
+	if walk.Done() {
+		return nil, place{source: at.source + 1}
+	}
+	return nil, place{source: at.source, partition: walk.From}
+}
+
 // exportProgress returns the next progress that is still in memory.
 func (r *reader) exportProgress(at place) (records []Record, next place) {
 	from := state.Address{Partition: at.partition, Offset: max(at.offset, 0)}
@@ -318,14 +374,19 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 		return nil, "", badRequest("after is not the next of a page")
 	}
 	err = r.plan(func() error {
-		from.Queue = cmp.Or(r.queue, &state.Queue{}).ID
+		records, next, from.Queue = nil, "", cmp.Or(r.queue, &state.Queue{}).ID
+		examined := 0
 		for annotation := range r.State.AnnotationsFrom(from) {
 			if annotation.Queue != from.Queue {
 				break
 			}
-			if len(records) == examinedPerHold {
+			if examined == examinedPerHold {
 				next = fmt.Sprintf("%s%x.%x", timerPlace, annotation.Timer, annotation.Group)
 				break
+			}
+			examined++
+			if r.isRescheduled(&annotation) {
+				continue
 			}
 			records = append(records, Record{
 				Kind: timerCancelled, Group: annotation.Group, Time: r.State.Clock.Wall(annotation.Time),
@@ -336,4 +397,14 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 		return nil
 	})
 	return records, next, err
+}
+
+// isRescheduled reports whether the cancel of a timer is about an earlier body than the one that its key has now.
+func (r *reader) isRescheduled(cancel *state.JobAnnotation) bool {
+	t, pending := r.State.Timers.Get(state.Key{Tenant: r.queue.Tenant, Space: r.queue.Name, Name: cancel.Timer})
+	if !pending {
+		return false
+	}
+	job, found := r.LoadTimer(t)
+	return found && !job.Message.IsCancelledBy(cancel)
 }
