@@ -100,10 +100,11 @@ func (j *modelRun) mayGoBack() bool {
 	return j.state == job.Suspended || j.state == job.Retrying || j.deadLetter
 }
 
-// revive follows J7.
+// revive follows J7, and WF7 for the parent of a dead letter.
 func (j *modelRun) revive() {
 	if j.deadLetter {
 		j.deadLetter, j.suspect, j.purged, j.expires = false, false, false, 0
+		j.parent, j.cancelled = nil, false
 	}
 	if j.state != job.Retrying {
 		j.state, j.due = job.Waiting, 0
