@@ -174,10 +174,10 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 		letter = nil
 	}
 	v.ending, v.State = end, endStates[end.Kind]
-	switch isInCursor := end.Kind == outcome.Completed && end.End != 0 && end.Attempts == 0; {
+	switch {
 	case v.State == "":
 		v.State = r.withoutRecord(g, p, s, end.End != 0)
-	case v.State != Done && !isInCursor && end.Time != outcome.Implied: // those ranges have no times
+	case v.State != Done && end.HasTimes():
 		v.StartedAt, v.EndedAt, v.Attempts, v.Failures = end.Started, end.Time, end.Attempts, end.Failures
 		v.Worker, v.Error, v.Result = end.Worker, end.Error, end.Value
 	}

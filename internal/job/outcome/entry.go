@@ -164,6 +164,14 @@ func MustStop(s *state.State, p *state.Partition, g *state.Group, off queend.Off
 	return found
 }
 
+// HasTimes reports whether an end says when it happened. A completed range does so only with the attempts of its jobs,
+// which that of a cursor lacks, and an older member of the cluster does not show.
+func (x *Entry) HasTimes() bool {
+	hasAttempts := x.Attempts != 0 && x.version != format6Entry
+	isBareRange := x.Kind == Completed && x.End != 0 && x.Started == 0 && !hasAttempts
+	return !isBareRange && x.Time != Implied
+}
+
 // LeadsBack reports whether the entry is the link of a replay's new message.
 func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
 
