@@ -119,7 +119,8 @@ func TestJ10_AnAckWithoutALeaseCompletesNoAttemptWhoseEntryHasExpired(t *testing
 		held.ack(ack)
 		r.idleFor(3 * state.Hour)
 		item := consume.AckItem{
-			TxnID: []byte("a"), Partition: held.Messages[0].PartitionUUID.String(), Signal: consume.Completed, DelayMS: -1,
+			TxnID: []byte("a"), Partition: held.Messages[0].PartitionUUID.String(),
+			Signal: consume.Completed, DelayMS: -1,
 		}
 		_, err := r.b.Consumer.Ack(t.Context(), state.DefaultTenant, "", []consume.AckItem{item})
 		r.must(err)
