@@ -34,6 +34,7 @@ type Record struct {
 type Place struct {
 	Ref
 	Offset queend.Offset // in Partition; queend.NoOffset if it has no message
+	Serial int64         // tells a job without a message from the others with its id, or 0; see exportplace.go
 }
 
 // recordKinds has the names of the outcomes that an export has. They are part of its format.
@@ -185,35 +186,9 @@ func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
 			attempt.Place = record.Place
 			records = append(records, attempt)
 		}
-		records = append(records, r.nameOfSuccessor(owner, x.Job)...)
+		records = append(records, r.nameOfLast(owner, x)...)
 	}
 	return records
-}
-
-// nameOfSuccessor returns a name for the retained message that has taken the id of a job without one, unless it has a
-// name. An import stores the end of that job after the message, so the job would otherwise count as the later one.
-func (r *reader) nameOfSuccessor(owner *state.Group, job outcome.Job) []Record {
-	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
-		return nil
-	}
-	var last subject
-	homes := r.homes(job.Home, job.ID)
-	for _, p := range homes {
-		m, ready := r.Lookup.FindLast(p, job.ID, r.Now, max(p.Start, p.LocalIDs()), p.End-1)
-		if !r.Needs(ready) || !m.Found {
-			continue
-		}
-		if s := r.subjectOf(outcome.JobAt(p, m.Offset, job.ID)); s.pushed > last.pushed {
-			last = s
-		}
-	}
-	if last.pushed == 0 {
-		return nil
-	}
-	if at, isLater := r.laterJob(owner, homes, job, last.pushed); isLater && at != last.At {
-		return nil
-	}
-	return []Record{{Kind: recordKinds[outcome.Renamed], Place: r.placeOf(last.Job), Time: last.pushed}}
 }
 
 // recordsOfAttempt returns the record for an entry of a history, if its message is retained.
@@ -223,11 +198,11 @@ func (r *reader) recordsOfAttempt(owner *state.Group, x *outcome.Entry) []Record
 	if mayHaveCopy || retains(p, x.At.Offset) {
 		job = r.subjectAt(p, x.At.Offset).Job
 	}
-	record := recordOf(owner, x)
-	record.Place = r.placeOf(job)
-	if record.Offset == queend.NoOffset {
+	if !r.hasMessage(job) {
 		return nil
 	}
+	record := recordOf(owner, x)
+	record.Place = r.placeOf(job)
 	return []Record{record}
 }
 
@@ -249,12 +224,6 @@ func withRanges(x Record, p *state.Partition, ranges iter.Seq[state.OffsetRange]
 
 // isCurrent reports whether a look-up or a listing could show an entry, here and after an import.
 func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
-	if x.Kind == outcome.Replayed && r.StageOf(x.To.At) != outcome.Over { // it holds the id, however old the name is
-		return true
-	}
-	if r.placeOf(x.Job).Offset == queend.NoOffset && !r.keepsApart(owner, x.Job) {
-		return false
-	}
 	if x.Kind == outcome.Replayed { // the earlier links of a job lead to its history
 		return true
 	}
@@ -268,31 +237,12 @@ func (r *reader) isCurrent(owner *state.Group, x *outcome.Entry) bool {
 	return v.ending.Kind == x.Kind && v.ending.Time == x.Time
 }
 
-// keepsApart reports whether an import can tell a job without a message from the others with its id. It knows such a
-// job only by that id, so the id must name this one, or one whose message is retained.
-func (r *reader) keepsApart(owner *state.Group, job outcome.Job) bool {
-	if name := r.Name(r.queue, job.Home, job.ID); name.Kind != 0 {
-		hasSuccessor := name.Kind == outcome.Renamed && r.placeOf(name.Job).Offset != queend.NoOffset
-		return name.At == job.At || hasSuccessor
-	}
-	_, last, found := r.findMessage(owner, r.homes(job.Home, job.ID), job, false) // format 6 has no names
-	return !found || last.At == job.At || r.placeOf(last.Job).Offset != queend.NoOffset
-}
-
 // recordOf returns the record for an entry, without its place.
 func recordOf(owner *state.Group, x *outcome.Entry) Record {
 	return Record{
 		Kind: recordKinds[x.Kind], Group: owner.Name, Time: x.Time, Started: x.Started,
 		Attempts: x.Attempts, Failures: x.Failures, Worker: x.Worker, Error: x.Error, Value: x.Value,
 	}
-}
-
-func (r *reader) placeOf(job outcome.Job) Place {
-	job = r.restoredCopy(job)
-	if p := r.State.Partitions.Peek(job.At.Partition); retains(p, job.At.Offset) {
-		return Place{Ref{p.Name, job.ID}, job.At.Offset}
-	}
-	return Place{Ref{job.Home, job.ID}, queend.NoOffset}
 }
 
 // supersededPerHold is how many messages one hold of the lock examines for exportSuperseded.
@@ -334,13 +284,10 @@ func (r *reader) exportProgress(at place) (records []Record, next place) {
 		if p == nil || g == nil {
 			continue
 		}
-		job := outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))
-		if where := r.placeOf(job); where.Offset != queend.NoOffset || r.keepsApart(g, job) {
-			records = append(records, Record{
-				Kind: recordKinds[outcome.Progress], Group: g.Name, Place: where, Time: note.Time,
-				Value: []byte(note.Value),
-			})
-		}
+		records = append(records, Record{
+			Kind: recordKinds[outcome.Progress], Group: g.Name, Time: note.Time, Value: []byte(note.Value),
+			Place: r.placeOf(outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))),
+		})
 	}
 	return records, place{source: at.source + 1}
 }
@@ -391,7 +338,7 @@ func (r *reader) exportTimerCancels(after string) (records []Record, next string
 			records = append(records, Record{
 				Kind: timerCancelled, Group: annotation.Group, Time: r.State.Clock.Wall(annotation.Time),
 				Timer: annotation.Timer,
-				Place: Place{Ref{ID: []byte(annotation.TxnID)}, queend.NoOffset},
+				Place: Place{Ref: Ref{ID: []byte(annotation.TxnID)}, Offset: queend.NoOffset},
 			})
 		}
 		return nil

@@ -151,7 +151,7 @@ func (r *reader) describeRun(run *state.Run, v *status) *ExportedRun {
 	x := &ExportedRun{
 		Ref: Ref{v.Partition, bytes.Clone(v.ID)}, RunID: run.ID, Written: run.Written, Generation: run.Generation,
 		Events: run.Events, Children: run.Children, ChildrenEnded: run.ChildrenEnded, Confidential: run.Confidential,
-		DeadLetter: v.DeadLetter, Message: Place{Ref{Partition: v.Current.Partition}, v.Offset},
+		DeadLetter: v.DeadLetter, Message: Place{Ref: Ref{Partition: v.Current.Partition}, Offset: v.Offset},
 	}
 	if owner := r.State.OwnerOf(run); owner != nil {
 		x.Group = owner.Name

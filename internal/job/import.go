@@ -78,6 +78,8 @@ func (x *Record) check(queue string) error {
 		return badRequest("the value of %.200q has more than %d bytes", x.ID, consume.MaxResultBytes)
 	case max(len(x.ID), len(x.First.ID), len(x.To.ID)) > produce.MaxTxnBytes:
 		return badRequest("a transactionId has more than %d bytes", produce.MaxTxnBytes)
+	case min(x.Serial, x.First.Serial, x.To.Serial) < 0, max(x.Serial, x.First.Serial, x.To.Serial) > maxSerial:
+		return badRequest("a serial must be between 0 and %d", int64(maxSerial))
 	}
 	return cmp.Or(engine.CheckNames(queue, x.Partition, x.Group),
 		engine.CheckNames(queue, x.First.Partition, ""), engine.CheckNames(queue, x.To.Partition, ""))
@@ -171,7 +173,7 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 	if entry.Kind == outcome.Replayed {
 		entry.First, entry.To = r.jobAt(&x.First), r.jobAt(&x.To)
 	}
-	switch goesByID := isName || entry.At == outcome.Nowhere; {
+	switch goesByID := isName || x.Offset == queend.NoOffset; {
 	case x.Offset != queend.NoOffset && entry.At == outcome.Nowhere: // another message is there
 	case goesByID && r.hasOwnJob(owner, &entry):
 	case len(r.Originals(r.queue, entry.Job)) > 0: // they have all this
@@ -219,7 +221,7 @@ func (r *reader) isPending(g *state.Group, at state.Address) bool {
 // hasOwnJob reports whether the id of an entry names a job that was pushed to this broker, and not imported.
 func (r *reader) hasOwnJob(owner *state.Group, x *outcome.Entry) bool {
 	name := r.Name(r.queue, x.Home, x.ID)
-	if name.Kind != 0 && !name.IsImported() && r.placeOf(name.Job).Offset == queend.NoOffset {
+	if name.Kind != 0 && !name.IsImported() && !r.hasMessage(name.Job) {
 		return true
 	}
 	_, s, found := r.findMessage(owner, r.homes(x.Home, x.ID), x.Job, false)
@@ -249,6 +251,9 @@ func (r *reader) importProgress(rec *state.Record, owner *state.Group, x *outcom
 // jobAt returns the job of a place. It has no address if the message there has another id.
 func (r *reader) jobAt(x *Place) outcome.Job {
 	name := cmp.Or(x.Partition, state.DefaultPartition)
+	if x.Offset == queend.NoOffset && x.Serial != 0 {
+		return outcome.Job{Home: state.JobHome(name), ID: x.ID, At: outcome.Apart(x.Serial)}
+	}
 	p := r.State.Partition(r.queue, name)
 	if retains(p, x.Offset) {
 		if txn, ready := r.Lookup.TxnAt(p, x.Offset); r.Needs(ready) && bytes.Equal(txn, x.ID) {

@@ -36,6 +36,7 @@ type jobPlace struct {
 	Partition     string `json:"partition,omitempty"`
 	TransactionID string `json:"transactionId,omitempty"`
 	Offset        *int64 `json:"offset,omitempty"`
+	Serial        int64  `json:"serial,omitempty"`
 }
 
 // jobs writes the outcomes of a queue. A server without their route has none.

@@ -46,12 +46,13 @@ type place struct {
 	Partition string     `json:"partition,omitempty"`
 	TxnID     httpx.Text `json:"transactionId,omitempty"`
 	Offset    *int64     `json:"offset,omitempty"`
+	Serial    int64      `json:"serial,omitempty"`
 }
 
 func (p *place) Decode(f httpx.Field) error { return f.Inner.Decode(f.Value.Raw, p, false) }
 
 func placeOf(p *job.Place) place {
-	out := place{Partition: p.Partition, TxnID: httpx.Text(p.ID)}
+	out := place{Partition: p.Partition, TxnID: httpx.Text(p.ID), Serial: p.Serial}
 	if p.ID != nil && p.Offset != queend.NoOffset {
 		out.Offset = new(int64(p.Offset))
 	}
@@ -59,7 +60,7 @@ func placeOf(p *job.Place) place {
 }
 
 func (p place) ofBroker() job.Place {
-	out := job.Place{Ref: job.Ref{Partition: p.Partition}, Offset: queend.NoOffset}
+	out := job.Place{Ref: job.Ref{Partition: p.Partition}, Offset: queend.NoOffset, Serial: p.Serial}
 	if p != (place{}) {
 		out.ID = []byte(p.TxnID)
 	}

@@ -15,6 +15,18 @@ import (
 // Every other end of its messages is later.
 const Implied = 1
 
+// Apart returns the address of a job that was imported without its message, and must not be taken for the one with its
+// id that is Nowhere. It is in no partition, like that of a job whose partition is deleted. The serial is positive.
+func Apart(serial int64) state.Address { return state.Address{Offset: queend.Offset(serial)} }
+
+// Serial returns the serial of a job whose address is from Apart, and otherwise 0.
+func (j *Job) Serial() int64 {
+	if j.At.Partition != Nowhere.Partition {
+		return 0
+	}
+	return max(int64(j.At.Offset), 0)
+}
+
 // VoidUnknown turns a decoded range of the kind Unknown from format 6 into one that only voids an Implied end. Format 6
 // would otherwise imply that its messages have completed.
 func (x *Entry) VoidUnknown() {
@@ -72,7 +84,8 @@ func (r *Reader) Import(w Writer, x *Entry) bool {
 	default:
 		version := w.version()
 		w.push(content, []Entry{*x}, func(x *Entry) []byte { return x.key(version) })
-		if x.Kind.IsEnding() && x.Kind != Replayed { // only the export knows whether it has taken its id over
+		mayHaveID := x.Kind.IsEnding() && x.Kind != Replayed && x.Serial() == 0
+		if mayHaveID { // only the export knows whether it has taken its id over
 			w.pushNames([]Entry{{Kind: Named, Job: x.Job, Time: x.Time}})
 		}
 	}

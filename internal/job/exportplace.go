@@ -1,0 +1,108 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"queend"
+	"queend/internal/job/outcome"
+	"queend/internal/state"
+)
+
+// An import finds a job by the offset of its message. Among the jobs that have had one id and have no message, one is
+// known by that id alone, and each other by a serial too.
+
+// maxSerial keeps a serial exact for readers of JSON that use floats.
+const maxSerial = 1 << 53
+
+// hasMessage reports whether the message of a job or its restored copy is retained.
+func (r *reader) hasMessage(job outcome.Job) bool {
+	at := r.restoredCopy(job).At
+	return retains(r.State.Partitions.Peek(at.Partition), at.Offset)
+}
+
+func (r *reader) placeOf(job outcome.Job) Place {
+	job = r.restoredCopy(job)
+	if p := r.State.Partitions.Peek(job.At.Partition); retains(p, job.At.Offset) {
+		return Place{Ref: Ref{p.Name, job.ID}, Offset: job.At.Offset}
+	}
+	place := Place{Ref: Ref{job.Home, job.ID}, Offset: queend.NoOffset}
+	if job.At != r.knownByID(job) {
+		hash := xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %q", job.At.Partition, job.At.Offset, job.Home, job.ID))
+		place.Serial = cmp.Or(job.Serial(), 1+int64(hash%maxSerial))
+	}
+	return place
+}
+
+// knownByID returns the address of the job that needs no serial, among those with the id of one. A dead letter whose
+// message is removed has only the id, so its job comes before the last to take that id.
+func (r *reader) knownByID(job outcome.Job) state.Address {
+	var dead []state.Address
+	for _, p := range r.homes(job.Home, job.ID) {
+		letters, ready := r.Lookup.DeadLetters(p, job.ID)
+		r.Needs(ready)
+		for _, letter := range letters {
+			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
+				dead = append(dead, one.At)
+			}
+		}
+	}
+	if named := r.namedBy(job); len(dead) == 0 || slices.Contains(dead, named) {
+		return named
+	}
+	return dead[len(dead)-1]
+}
+
+// namedBy returns the address to which the id of a job leads, whatever the group.
+func (r *reader) namedBy(job outcome.Job) state.Address {
+	if name := r.Name(r.queue, job.Home, job.ID); name.Kind != 0 {
+		return name.At
+	}
+	if last := r.lastMessage(job); last.pushed != 0 { // format 6 has no names
+		return last.At
+	}
+	newest := outcome.Entry{Job: job}
+	for g := range r.queue.AllGroups { // a link outlasts its name
+		if x := r.NewestByID(g, job.Home, job.ID); x.Time > newest.Time {
+			newest = x
+		}
+	}
+	return newest.At
+}
+
+// lastMessage returns the last message with the id of a job, among those whose ids this node has, or zero.
+func (r *reader) lastMessage(job outcome.Job) (last subject) {
+	for _, p := range r.homes(job.Home, job.ID) {
+		m, ready := r.Lookup.FindLast(p, job.ID, r.Now, p.LocalIDs(), p.End-1)
+		if !r.Needs(ready) || !m.Found {
+			continue
+		}
+		if s := r.subjectOf(outcome.JobAt(p, m.Offset, job.ID)); s.pushed > last.pushed {
+			last = s
+		}
+	}
+	return last
+}
+
+// nameOfLast returns a name for the last job to take the id of an end without a message, unless the export has one or
+// that job is known by the id alone. An import would otherwise take the latter for the last.
+func (r *reader) nameOfLast(owner *state.Group, end *outcome.Entry) []Record {
+	job := end.Job
+	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
+		return nil
+	}
+	last := r.lastMessage(job)
+	if at, isLater := r.laterJob(owner, r.homes(job.Home, job.ID), job, last.pushed); isLater {
+		job.At = at
+	} else if last.pushed != 0 {
+		job.At = last.At
+	}
+	place := r.placeOf(job)
+	if place.Offset == queend.NoOffset && place.Serial == 0 {
+		return nil
+	}
+	return []Record{{Kind: recordKinds[outcome.Renamed], Place: place, Time: cmp.Or(last.pushed, end.Time)}}
+}
