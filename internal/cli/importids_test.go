@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
+	"net/url"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -85,5 +88,54 @@ func TestAnImportRefusesASerialThatIsOutOfRange(t *testing.T) {
 		body := members{"queue": "q", "outcomes": []members{end}}
 		_, err := s.client().Call(t.Context(), http.MethodPost, "/internal/import/jobs", nil, body)
 		assert.ErrorContains(t, err, "a serial must be between 0 and")
+	}
+}
+
+// Version 0.4.0 writes one partition after another.
+func TestAnIDNamesItsLastJobIfAnExportHasThatFirst(t *testing.T) {
+	t.Parallel()
+	lines := []string{`{"kind":"queue","queue":"q","groups":[{"name":"g","mode":"all"}],` +
+		`"options":{"delivery":"parallel","priorities":true,"dedupWindowSeconds":0}}`}
+	const result = `{"kind":"job","queue":"q","job":{"outcome":"completed","consumerGroup":"g",%s,"value":%s}}`
+	var results []string
+	for priority, messages := range []string{"up=1 down=2 mid=2 top=2 open=2", "up=2 down=1 mid=3 top=1 open=1",
+		"mid=1 top=3"} {
+		for offset, message := range strings.Fields(messages) {
+			id, turn, _ := strings.Cut(message, "=")
+			place := fmt.Sprintf(`"partition":%q,"transactionId":%q,"offset":%d,"time":"2026-01-01T00:00:0%sZ"`,
+				[]string{"Default", "~p1", "~p2"}[priority], id, offset, turn)
+			line := fmt.Sprintf(`{"kind":"message","queue":"q",%s,"priority":%d,"payload":%s`, place, priority, turn)
+			line += fmt.Sprintf(`,"originalId":"01a2f757-198d-7a5e-8de4-527a0a68cc%d%d"`, priority, offset)
+			if id != "open" {
+				line += `,"done":["g"]`
+				results = append(results, fmt.Sprintf(result, place, turn))
+			}
+			lines = append(lines, line+"}")
+		}
+	}
+	lines = append(lines, results...)
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		for range 2 {
+			to.importLines(lines...)
+			assert.Equal(t, to.jobsFor("g", "up down mid top"),
+				"up=completed:2 down=completed:2 mid=completed:3 top=completed:3")
+			open := to.call(http.MethodGet, "/jobs/q/open", url.Values{"payload": {"true"}}, nil)
+			assert.Equal(t, open["payload"], 2.0)
+		}
+		lines = []string{to.do("export")}
+	}
+}
+
+func TestAReplayDoesNotTakeItsIDFromALaterUnfinishedJobInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes priorities=true dedupWindowSeconds=0")
+	from.run("a", "dlq", nil)
+	from.push("a", members{"priority": 5, "payload": 2})
+	from.contains(from.do("dlq replay q"), "1 replayed")
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", url.Values{"payload": {"true"}}, nil)["payload"], 2.0)
 	}
 }

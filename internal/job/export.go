@@ -303,7 +303,8 @@ func (r *reader) exportNames(at place) (records []Record, next place) {
 	for off := from; off < end; off++ {
 		x := r.At(names, off)
 		if recordKinds[x.Kind] != "" && !x.RepeatsName() && r.Name(r.queue, x.Home, x.ID).Stored == off {
-			records = append(records, Record{Kind: recordKinds[x.Kind], Place: r.placeOf(x.Job), Time: x.Time})
+			name := Record{Kind: recordKinds[x.Kind], Place: r.placeOf(x.Job), Time: x.Time, Started: x.Started}
+			records = append(records, name)
 		}
 	}
 	return records, place{source: at.source, offset: end}

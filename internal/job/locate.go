@@ -160,7 +160,7 @@ func (r *reader) findMessage(
 		}
 		s := r.subjectOf(outcome.JobAt(p, m.Offset, wanted.ID))
 		other := r.follow(g, s)
-		isNewer := s.pushed > newest.pushed || !found
+		isNewer := !found || r.isPushedAfter(s, newest)
 		isFirstUnfinished := other.State.unfinished() && !v.State.unfinished()
 		isNewerOfAKind := isNewer && other.State.unfinished() == v.State.unfinished()
 		if isFirstUnfinished || isNewerOfAKind {
@@ -168,6 +168,17 @@ func (r *reader) findMessage(
 		}
 	}
 	return v, newest, found && r.Ready
+}
+
+// isPushedAfter compares two messages with one id. If an import has stored them in another order, it has given the last
+// a name with the time of its push, which the name of a replay lacks.
+func (r *reader) isPushedAfter(a, b subject) bool {
+	name := r.Name(r.queue, a.Home, a.ID)
+	namesOne := name.At == a.At || name.At == b.At
+	if name.Kind == outcome.Renamed && name.Started != 0 && namesOne {
+		return name.At == a.At
+	}
+	return a.pushed > b.pushed
 }
 
 // timersOf returns the timers of a job. Its home may be "".

@@ -44,12 +44,12 @@ type importer struct {
 	pendingTimers map[string]map[string]bool // by queue and key
 
 	// ids holds the hashed transaction ids of the current partition, to find those that
-	// occur twice. The value is true once this run has stored a message with the id.
+	// occur twice.
 	current partitionName
-	ids     map[uint64]bool
+	ids     map[uint64]seenID
 	seed    maphash.Seed
 	// poolIDs keeps them for each pool of the current queue, whose partitions the broker compares (P6).
-	poolIDs  map[string]map[uint64]bool
+	poolIDs  map[string]map[uint64]seenID
 	parallel map[string]bool // by queue; see deliversJobs
 
 	unknownOptions      map[string]bool // those that the broker lacks
@@ -81,6 +81,7 @@ func newImporter() *importer {
 		statusCounts: map[string]int{}, resumed: map[string]bool{},
 		optionsImport:  optionsImport{withoutPriorities: map[string]bool{}, keepsPriority: map[string]bool{}},
 		unknownOptions: map[string]bool{},
+		jobImport:      jobImport{names: map[jobName]*jobOutcome{}},
 		runImport:      runImport{awaited: map[jobName][]childLink{}},
 	}
 }
@@ -353,6 +354,9 @@ func (m *importer) flush() error {
 		return err
 	}
 	if err := m.storeFlowKeys(); err != nil {
+		return err
+	}
+	if err := m.addNames(); err != nil {
 		return err
 	}
 	if err := m.outcomes.flush(m.storeOutcomes); err != nil {

@@ -33,6 +33,7 @@ type message struct {
 	Run json.RawMessage `json:"run,omitempty"`
 
 	location string
+	pushed   int64     // Time in microseconds, or 0
 	expires  time.Time // zero if it has no lifetime
 }
 
@@ -41,6 +42,13 @@ type messageResult struct {
 	Status, Error string
 	Offset        *int64
 	Copy, Removed bool
+}
+
+// seenID is the last message to be pushed with an id, among those that the export has had so far.
+type seenID struct {
+	pushed, offset int64 // pushed is 0 if they are not known
+	priority       uint8
+	isStored       bool // this run has stored the last line with the id
 }
 
 // importedPartition is how far the import has come in a partition.
@@ -79,9 +87,9 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 			return err
 		}
 		hasPlace := msg.Offset != nil && msg.Time != ""
-		msg.Repeated = m.ids[id] || hasPlace
+		msg.Repeated = m.ids[id].isStored || hasPlace
 	}
-	m.ids[id] = false
+	m.ids[id] = m.lastWithID(jobNameOf(v), &msg, m.ids[id])
 	m.batch, m.bytes = append(m.batch, msg), m.bytes+size
 	if len(m.batch) >= remote.MaxPushItems || m.bytes >= remote.MaxPushBytes {
 		return m.push()
@@ -93,9 +101,9 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 // searches a numbered partition for the ids of another.
 func (m *importer) beginPartition(at partitionName) (err error) {
 	if at.queue != m.current.queue || m.ids == nil {
-		m.poolIDs = map[string]map[uint64]bool{}
+		m.poolIDs = map[string]map[uint64]seenID{}
 	}
-	m.current, m.ids = at, map[uint64]bool{}
+	m.current, m.ids = at, map[uint64]seenID{}
 	pool, shares := state.JobPool(at.partition)
 	if !shares {
 		return nil
@@ -134,11 +142,11 @@ func (m *importer) hasSeen(id uint64) bool {
 
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
-	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
+	msg = message{Offset: v.Offset, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
 	msg.Run = v.Run
 	msg.OriginalID, msg.OriginalTransactionID, msg.Cancelled = v.OriginalID, v.OriginalTransactionID, v.Cancelled
-	if _, valid := consume.ParseTime(v.Time); !valid { // another tool may have written the line
-		msg.Time = ""
+	if pushed, valid := consume.ParseTime(v.Time); valid { // another tool may have written the line
+		msg.Time, msg.pushed = v.Time, pushed
 	}
 	msg.Item = client.Item{
 		Queue: v.Queue, Partition: v.Partition, TransactionID: v.TransactionID, Payload: m.withinDepth(v.Payload),
@@ -245,7 +253,10 @@ func (m *importer) recordResult(msg *message, res *messageResult) {
 	case res.Status == "queued":
 		p.before = cmp.Or(p.before, res.Offset)
 		if m.current == (partitionName{msg.Queue, msg.Partition}) {
-			m.ids[m.hash(msg.TransactionID)] = true
+			id := m.hash(msg.TransactionID)
+			seen := m.ids[id]
+			seen.isStored = true
+			m.ids[id] = seen
 		}
 	case res.Copy:
 		m.resumed[msg.Queue] = true

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"queend/client"
 	"queend/internal/job"
@@ -78,6 +79,44 @@ func (e *exporter) covers(x *jobOutcome) bool {
 type jobImport struct {
 	outcomes   keyedBatch[*jobOutcome]
 	outcomesOf string // the queue of that batch
+
+	names map[jobName]*jobOutcome // see lastWithID
+}
+
+// lastWithID returns the later of a message and the last one with its id so far. An export of 0.4.0 has the priorities
+// of a pool one after another, so the job that is stored last need not be the last. That one then gets a name (J1).
+func (m *importer) lastWithID(name jobName, msg *message, last seenID) seenID {
+	delete(m.names, name)
+	if msg.pushed == 0 || msg.Offset == nil {
+		return seenID{}
+	}
+	partition := state.JobPartition(state.PoolName(name.home), last.priority)
+	if msg.pushed >= last.pushed || msg.Partition == partition {
+		_, priority := state.BaseName(msg.Partition)
+		return seenID{pushed: msg.pushed, offset: *msg.Offset, priority: priority}
+	}
+	pushed := time.UnixMicro(last.pushed).UTC().Format(time.RFC3339Nano)
+	m.names[name] = &jobOutcome{
+		Outcome: "named", Partition: partition, TransactionID: name.id, Offset: new(last.offset),
+		Time: pushed, StartedAt: pushed,
+	}
+	last.isStored = false
+	return last
+}
+
+// addNames adds the names of lastWithID to the batch. Their messages must be stored.
+func (m *importer) addNames() error {
+	if len(m.names) == 0 {
+		return nil
+	}
+	names := m.names
+	m.names = map[jobName]*jobOutcome{}
+	for name, x := range names {
+		if err := m.addOutcome(&exportLine{Queue: name.queue, Job: x}, len(name.id)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addOutcome adds an outcome to its batch, with the offsets that its messages have now.

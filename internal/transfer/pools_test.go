@@ -12,7 +12,7 @@ func TestAnImportForgetsTheIDsOfEachNumberedPartition(t *testing.T) {
 	m := &importer{parallel: map[string]bool{"q": false}}
 	for id, name := range []string{"Default", "~0", "~1"} {
 		assert.NilError(t, m.beginPartition(partitionName{"q", name}))
-		m.ids[uint64(id)] = true
+		m.ids[uint64(id)] = seenID{}
 	}
 	assert.Equal(t, [3]bool{m.hasSeen(0), m.hasSeen(1), m.hasSeen(2)}, [3]bool{true, false, true})
 }

@@ -90,7 +90,7 @@ type Entry struct {
 	End      queend.Offset // of a range, which begins at At and has no Home and ID; otherwise 0
 	gaps     []byte        // the offsets that a range leaves out; see Ranges
 	Time     int64         // when it happened; 0 stands for the time of its record
-	Started  int64         // the time of the last delivery, or 0; of Named, the earliest time of the push
+	Started  int64         // the time of the last delivery, or 0; of a name, any earliest time of the push
 	Attempts int64
 	Failures int64
 	Worker   string
