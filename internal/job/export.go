@@ -78,6 +78,7 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 		began := at
 		err = r.plan(func() error {
 			some, at = nil, place{source: len(exportSteps)}
+			r.letters = map[idInPartition][]*state.DeadLetter{}
 			if r.queue != nil {
 				some, at = exportSteps[began.source](r, began)
 			}

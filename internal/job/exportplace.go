@@ -42,9 +42,7 @@ func (r *reader) placeOf(job outcome.Job) Place {
 func (r *reader) knownByID(job outcome.Job) state.Address {
 	var dead []state.Address
 	for _, p := range r.homes(job.Home, job.ID) {
-		letters, ready := r.Lookup.DeadLetters(p, job.ID)
-		r.Needs(ready)
-		for _, letter := range letters {
+		for _, letter := range r.allLettersOf(p, job.ID) {
 			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
 				dead = append(dead, one.At)
 			}
