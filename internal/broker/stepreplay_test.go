@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -124,9 +125,6 @@ func TestWF5_ANewGroupGetsARetriedRunOnce(t *testing.T) {
 		"a step before the retry": {step, nothing},
 		"a step after the retry":  {nothing, step},
 		"only an event":           {nothing, func(w *stepWorker) { w.r.must(w.r.trySend("a", "e", "1")) }},
-		"a refused step": {nothing, func(w *stepWorker) {
-			w.r.wantCode(w.tryRecord(job.Step{Entry: stepOf("gap", "1").Entry, Sequence: 2}), engine.CodeBadRequest)
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newStepRig(t)
@@ -140,6 +138,49 @@ func TestWF5_ANewGroupGetsARetriedRunOnce(t *testing.T) {
 			r.replays(last)
 		})
 	}
+}
+
+func TestWF5_ARefusedRequestBeginsNoRun(t *testing.T) {
+	tooLarge := []byte(`"` + strings.Repeat("x", 2<<20) + `"`)
+	for name, request := range map[string]func(*stepWorker) error{
+		"a gap": func(w *stepWorker) error {
+			return w.tryRecord(job.Step{Entry: stepOf("gap", "1").Entry, Sequence: 2})
+		},
+		"a child in an ordered queue": func(w *stepWorker) error { return w.tryRecord(childrenOf(kid("ordered"))) },
+		"a restart": func(w *stepWorker) error {
+			_, err := w.r.b.Jobs.Restart(w.r.Context(), w.held, tooLarge)
+			return err
+		},
+		"a suspension": func(w *stepWorker) error {
+			defer w.r.b.Jobs.DeferSuspensions(func(*state.Partition) bool { return true })()
+			_, err := w.r.b.Jobs.Suspend(w.r.Context(), w.held, job.Suspension{})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newStepRig(t)
+			r.settings("ordered", "delivery=ordered")
+			r.take("q").end("dlq", "")
+			r.retryAndComplete(func(w *stepWorker) {
+				before := r.b.Engine.Log.Last()
+				assert.Assert(t, request(w) != nil)
+				assert.Equal(t, r.b.Engine.Log.Last(), before)
+			})
+			r.replays("a")
+		})
+	}
+}
+
+func TestWF5_AFirstSuspensionSupersedesTheMessagesOfAllRetries(t *testing.T) {
+	r := newStepRig(t)
+	for range 2 {
+		r.take("q").end("dlq", "")
+		r.retryJob("a")
+	}
+	r.take("q").suspend(job.Suspension{Events: new(int64(0))})
+	r.seekJobs(toTheStart)
+	r.idle("q")
+	r.lastingStates("a=suspended")
 }
 
 func TestWF5_ANewGroupGetsARunThatAnEventBeganOnADeadLetter(t *testing.T) {

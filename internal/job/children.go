@@ -38,7 +38,7 @@ func (svc *Service) recordChildren(ctx context.Context, held *Report, step *Step
 		if err := r.prepareChildren(&run, step.Children); err != nil {
 			return err
 		}
-		err = r.pushChildren(&run, step, envelopes)
+		err = r.pushChildren(job, &run, step, envelopes)
 		if !run.Cancelled && r.State.IsCancelled(job.Partition, job.Group, job.offset) { // before it had a run
 			svc.Endings.note(run.RunKey)
 		}
@@ -89,7 +89,7 @@ func (r *reader) prepareChildren(parent *state.Run, items []produce.PushItem) er
 }
 
 // pushChildren commits the children of a step with their runs and its entry, unless the reader must load first.
-func (r *reader) pushChildren(parent *state.Run, step *Step, envelopes produce.Envelopes) error {
+func (r *reader) pushChildren(held *heldJob, parent *state.Run, step *Step, envelopes produce.Envelopes) error {
 	rec, items := r.svc.engine.Begin(), step.Children
 	plan := r.svc.producer.NewPushPlan(rec, r.Lookup, parent.Tenant, step.Producer)
 	plan.Size, plan.Envelopes, step.Number = len(items), envelopes, parent.Children+1
@@ -123,7 +123,7 @@ func (r *reader) pushChildren(parent *state.Run, step *Step, envelopes produce.E
 		rec.Add(&state.RunSet{Run: children[i]})
 	}
 	parent.Children += step.Count
-	if err := r.commitStep(rec, parent, step); err != nil {
+	if err := r.commitStep(rec, held, parent, step); err != nil {
 		return err
 	}
 	plan.CountDelayed()

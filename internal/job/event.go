@@ -33,47 +33,47 @@ func (svc *Service) Send(ctx context.Context, scope Scope, ref Ref, event Event)
 	r := svc.newReader(ctx, scope)
 	defer r.release()
 	err = r.planJob(&ref, func() error {
-		run, err := r.runForEvent(&ref)
+		v, err := r.lookUpOwned(&ref)
+		if err != nil || !r.Ready {
+			return err
+		}
+		run, earlier, err := r.runForEvent(&v)
 		if err != nil || !r.Ready {
 			return err
 		}
 		number = run.Events + 1
-		return r.commitEvent(&run, entry)
+		return r.commitEvent(&run, earlier, entry)
 	})
 	return number, cmp.Or(svc.engine.AwaitAll(ctx), err)
 }
 
-// runForEvent returns the run of a job that can take an event, or a new one.
-func (r *reader) runForEvent(ref *Ref) (run state.Run, err error) {
-	v, err := r.lookUpOwned(ref)
-	if err != nil || !r.Ready {
-		return run, err
-	}
+// runForEvent returns the run of a job that can take an event, or a new one with its earlierMessages.
+func (r *reader) runForEvent(v *status) (run state.Run, earlier []state.Address, err error) {
 	if v.State.Final() && v.DeadLetter.IsZero() {
-		return run, conflict("the job is %s, so it takes no event", v.State)
+		return run, nil, conflict("the job is %s, so it takes no event", v.State)
 	}
-	if run, found := r.runOf(&v); found {
-		return run, nil
+	if run, found := r.runOf(v); found {
+		return run, nil, nil
 	}
 	if _, isPool := state.JobPool(v.Current.Partition); !isPool && r.queue != nil && r.queue.Options.Parallel {
-		return run, errOrdered
+		return run, nil, errOrdered
 	}
 	if v.timer == nil && v.subject.At != outcome.Nowhere {
 		run, err = r.newRun(r.queue, v.subject.Job)
 		if err == nil {
-			r.supersedeEarlier(v.group, &run, v.subject.Job)
+			earlier = r.earlierMessages(v.group, v.subject.Job)
 		}
-		return run, err
+		return run, earlier, err
 	}
 	if v.timer == nil || !v.timer.IsPushed() {
-		return run, conflict("the job is that of a timer with a key, and takes no event until that has fired")
+		return run, nil, conflict("the job is that of a timer with a key, and takes no event until that has fired")
 	}
 	run, err = r.newRun(r.queue, outcome.Job{Home: v.Ref.Partition, ID: v.ID})
 	run.ID, run.Scheduled = v.timer.Message.ID, true
-	return run, err
+	return run, nil, err
 }
 
-func (r *reader) commitEvent(run *state.Run, entry journal.Entry) error {
+func (r *reader) commitEvent(run *state.Run, earlier []state.Address, entry journal.Entry) error {
 	if err := journal.CheckRoom(&run.Journal, &entry); err != nil {
 		return err
 	}
@@ -84,6 +84,7 @@ func (r *reader) commitEvent(run *state.Run, entry journal.Entry) error {
 		return err
 	}
 	rec.Add(&state.RunSet{Run: *run})
+	outcome.Supersede(r.State, rec, earlier...)
 	if run.IsAwaited() {
 		r.wake(rec, run)
 	}

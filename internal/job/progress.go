@@ -38,9 +38,10 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 // heldJob is a message under a lease.
 type heldJob struct {
 	delivery.GroupPartition
-	offset queend.Offset
-	txn    []byte
-	lease  queend.ID
+	offset  queend.Offset
+	txn     []byte
+	lease   queend.ID
+	earlier []state.Address // see earlierMessages
 }
 
 // changeHeld plans a change that a worker makes to its job, and reports whether that is cancelled.
@@ -122,7 +123,7 @@ func (r *reader) findHeld(ref *Ref, lease queend.ID, replayed bool) (held []held
 			continue
 		}
 		if off, found := r.findLeased(at, lease, txn); found {
-			held = append(held, heldJob{at, off, txn, lease})
+			held = append(held, heldJob{GroupPartition: at, offset: off, txn: txn, lease: lease})
 		}
 	}
 	return held

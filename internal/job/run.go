@@ -65,7 +65,7 @@ func (r *reader) checkJobQueue(name string, q *state.Queue) error {
 var errOrdered = badRequest("steps do not work in an ordered partition, whose order a suspension would break")
 
 // heldRun returns the run of a job that a worker holds, or a new one. Either belongs to the group of that worker.
-// It may commit records, so the caller must not have begun one.
+// It sets held.earlier.
 func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 	p, g := held.Partition, held.Group
 	if !p.HoldsJobs() || !p.Cursors.Find(g.ID).Parallel(p) {
@@ -79,28 +79,26 @@ func (r *reader) heldRun(held *heldJob) (run state.Run, err error) {
 		return run, badRequest("the steps of the job belong to the consumer group %q", owner.Name)
 	}
 	if run.Group == 0 && err == nil {
-		r.supersedeEarlier(g, &run, held.job())
+		held.earlier = r.earlierMessages(g, held.job())
 	}
 	run.Group = g.ID
 	return run, err
 }
 
-// supersedeEarlier commits that a job has left the messages from before its replays, when it had no run yet (WF5).
-// That stores the run even if the request is then refused, because only its end releases the last message.
-func (r *reader) supersedeEarlier(g *state.Group, run *state.Run, job outcome.Job) {
+// earlierMessages returns those that a job has had before its replays. The record that begins its run must supersede
+// them (WF5).
+func (r *reader) earlierMessages(g *state.Group, job outcome.Job) (messages []state.Address) {
 	all := r.Replays(g, r.First(g, job))
 	own := slices.IndexFunc(all, job.IsAt)
 	if !r.Ready || own < 0 { // its link has expired, and those that are left may lead to later messages
-		return
+		return nil
 	}
 	for _, earlier := range all[:own] {
 		if earlier.At.Offset != queend.NoOffset {
-			rec := r.svc.engine.Begin()
-			rec.Add(&state.RunSet{Run: *run})
-			outcome.Supersede(r.State, rec, earlier.At)
-			r.svc.engine.Commit(rec)
+			messages = append(messages, earlier.At)
 		}
 	}
+	return messages
 }
 
 // appendTo adds entries to a journal of a run, whose queue must exist. The caller then stores the run. After an error

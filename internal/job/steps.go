@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"queend/internal/job/journal"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -41,7 +42,7 @@ func (svc *Service) Record(ctx context.Context, held Report, step *Step) (cancel
 		if err != nil || !isNew {
 			return err
 		}
-		return r.commitStep(svc.engine.Begin(), &run, step)
+		return r.commitStep(svc.engine.Begin(), job, &run, step)
 	})
 }
 
@@ -72,7 +73,7 @@ func (r *reader) runForStep(job *heldJob, step *Step) (run state.Run, isNew bool
 }
 
 // commitStep completes a record with the entry of a step.
-func (r *reader) commitStep(rec *state.Record, run *state.Run, step *Step) error {
+func (r *reader) commitStep(rec *state.Record, held *heldJob, run *state.Run, step *Step) error {
 	entry := step.Entry
 	entry.At = rec.Timestamp
 	switch isSkipped := step.Kind == journal.Sleep && r.svc.engine.Config.SkipSleeps; {
@@ -87,6 +88,7 @@ func (r *reader) commitStep(rec *state.Record, run *state.Run, step *Step) error
 	}
 	run.Written++
 	rec.Add(&state.RunSet{Run: *run})
+	outcome.Supersede(r.State, rec, held.earlier...)
 	r.svc.engine.Commit(rec)
 	return nil
 }

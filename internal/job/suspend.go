@@ -123,7 +123,7 @@ func (r *reader) suspend(held *heldJob, run *state.Run, s *Suspension, payload [
 	rec.Add(&state.RunSet{Run: *run})
 	r.addWakeTimer(rec, run, &body, wait)
 	r.endHeld(rec, held, outcome.Suspended)
-	outcome.Supersede(r.State, rec, state.Address{Partition: held.Partition.ID, Offset: held.offset})
+	outcome.Supersede(r.State, rec, append(held.earlier, held.job().At)...)
 	e.Commit(rec)
 	return Suspended, nil
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"iter"
+	"slices"
 
 	"queend"
 	"queend/internal/queue/delivery"
@@ -28,9 +30,28 @@ func supersededRow(p queend.PartitionID, block queend.Offset) state.Key {
 	return state.Key{Tenant: state.DefaultTenant, Space: state.SupersededSpace, Name: hex.EncodeToString(numbers[:])}
 }
 
-// Supersede adds the event for a message. A record may have one call for a partition.
-func Supersede(s *state.State, rec *state.Record, at state.Address) {
-	supersedeFrom(s, rec, at.Partition, 0, []state.OffsetRange{{From: at.Offset, End: at.Offset + 1}})
+// Supersede adds the events for some messages. A record may have one call for a partition.
+func Supersede(s *state.State, rec *state.Record, messages ...state.Address) {
+	for p, ranges := range byPartition(messages) {
+		supersedeFrom(s, rec, p, 0, ranges)
+	}
+}
+
+// byPartition sorts some messages, and yields those of each partition once, as ranges of one.
+func byPartition(messages []state.Address) iter.Seq2[queend.PartitionID, []state.OffsetRange] {
+	slices.SortFunc(messages, state.Address.Compare)
+	return func(yield func(queend.PartitionID, []state.OffsetRange) bool) {
+		for rest := messages; len(rest) > 0; {
+			p := rest[0].Partition
+			var ranges []state.OffsetRange
+			for ; len(rest) > 0 && rest[0].Partition == p; rest = rest[1:] {
+				ranges = append(ranges, state.OffsetRange{From: rest[0].Offset, End: rest[0].Offset + 1})
+			}
+			if !yield(p, ranges) {
+				return
+			}
+		}
+	}
 }
 
 // SupersedeRetained is Supersede for the retained messages of some ranges, which are in order.
