@@ -149,10 +149,11 @@ func (p *runPlay) purge() error {
 	return err
 }
 
-// replay lets a new group read a queue, and deletes that group again. It must get no job twice, no run that is
+func (p *runPlay) replay() error { return p.replayQueue(pick(p.Rand, runQueues...)) }
+
+// replayQueue lets a new group read a queue, and deletes that group again. It must get no job twice, no run that is
 // alive, and each run that a worker has ended (WF5).
-func (p *runPlay) replay() error {
-	queue := pick(p.Rand, runQueues...)
+func (p *runPlay) replayQueue(queue string) error {
 	if !slices.ContainsFunc(p.workers, func(w *runWorker) bool { return w.run.queue == queue && !w.run.gone }) {
 		return nil // the new group would be the only one
 	}

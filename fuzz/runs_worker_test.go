@@ -247,5 +247,8 @@ func (p *runPlay) acknowledge(w *runWorker, signal consume.Signal) error {
 	if err == nil && !results[0].Success {
 		return fmt.Errorf("the ack has %+v", results[0])
 	}
+	if err == nil && w.run.isReplayed() && p.oneIn(2) { // before any background work
+		return p.replayQueue(w.run.queue)
+	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/job"
 	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -97,10 +98,9 @@ func TestWF5_AReplayGivesNoCopyOfAJobThatWasRetriedBeforeItsFirstStep(t *testing
 	r.lastingStates("a=suspended")
 }
 
-// replays checks what a new group gets, and deletes that group.
+// replays checks what a new group gets before any background work, and deletes that group.
 func (r *rig) replays(want string) {
 	r.Helper()
-	r.runFor(state.Millisecond)
 	r.popAs("replay", 10).want(want)
 	_, _, err := r.b.Admin.DeleteGroup(r.Context(), state.DefaultTenant, "replay", new("q"), true)
 	r.must(err)
@@ -115,7 +115,6 @@ func (r *rig) retryAndComplete(work func(*stepWorker)) string {
 	work(w)
 	r.checkpointed(true)
 	w.end("completed", "")
-	r.runFor(state.Millisecond)
 	return string(w.Messages[0].TxnID)
 }
 
@@ -194,18 +193,73 @@ func TestWF5_ANewGroupGetsARunThatAnEventBeganOnADeadLetter(t *testing.T) {
 	r.replays(string(w.Messages[0].TxnID))
 }
 
-func TestWF5_TheEndOfARetriedRunDoesNotWaitForTheNextRound(t *testing.T) {
+// seekAs moves a group to the start of q.
+func (r *rig) seekAs(group string) {
+	r.Helper()
+	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: group, To: toTheStart}
+	_, err := r.b.Admin.Seek(r.Context(), seek)
+	r.must(err)
+}
+
+func TestWF5_TheRecordThatEndsARetriedRunReleasesIt(t *testing.T) {
+	for name, end := range map[string]func(*stepWorker){
+		"an ack":        func(w *stepWorker) { w.end("completed", "") },
+		"a dead letter": func(w *stepWorker) { w.end("dlq", "") },
+		"a seek":        func(w *stepWorker) { w.r.seekJobs(admin.SeekTarget{ToEnd: true}) },
+		"the delivery limit": func(w *stepWorker) {
+			w.r.later(state.Hour)
+			w.r.popAs("", 1).want("")
+		},
+	} {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", restarts), func(t *testing.T) {
+				r := newStepRig(t, "maxDeliveries=1")
+				r.take("q").step("one", "1").end("dlq", "")
+				r.retryJob("a")
+				w := r.take("q")
+				r.popAs("other", 10).want("")
+				end(w)
+				if restarts {
+					r.reopen()
+				}
+				last := string(w.Messages[0].TxnID)
+				r.replays(last)
+				r.popAs("other", 10).want("")
+				r.seekAs("other")
+				r.popAs("other", 10).want(last)
+			})
+		}
+	}
+}
+
+func TestWF5_ATransactionMayEndARetriedRunAndAJobOfAnotherGroup(t *testing.T) {
+	for _, first := range []int{0, 1} {
+		r := newStepRig(t)
+		r.take("q").step("one", "1").end("dlq", "")
+		r.pushTo("q", "", "b", "c")
+		r.popAs("", 10).want("b c").settleJobs("completed")
+		r.retryJob("a")
+		w, other := r.take("q"), r.popAs("other", 1).want("b")
+		ops := []consume.TxnOp{
+			{Ack: &w.itemsFor("completed")[0]}, {Ack: &other.itemsFor("completed")[0], Group: "other"},
+		}
+		assert.Equal(t, r.transact([]consume.TxnOp{ops[first], ops[1-first]}).Reason, "")
+		r.replays("b c " + string(w.Messages[0].TxnID))
+		r.reopen()
+		r.popAs("other", 10).want("c")
+	}
+}
+
+func TestWF5_ARetriedRunIsReleasedAfterTheDeletionOfItsGroup(t *testing.T) {
 	r := newStepRig(t)
 	r.take("q").step("one", "1").end("dlq", "")
-	r.retryJob("a")
-	w := r.take("q")
+	last := string(r.retryJob("a").Current.ID)
+	r.popAs("other", 10).want("")
+	_, _, err := r.b.Admin.DeleteGroup(r.Context(), state.DefaultTenant, state.QueueMode, new("q"), true)
+	r.must(err)
 	r.runFor(state.Millisecond)
-	signal := r.b.Jobs.Endings.Signal
-	for len(signal) > 0 {
-		<-signal
-	}
-	w.end("completed", "")
-	assert.Equal(t, len(signal), 1)
+	r.replays(last)
+	r.popAs("other", 10).want("")
 }
 
 func TestWF5_AGroupThatHasHadARunGetsItsRetryOnlyAfterASeek(t *testing.T) {
@@ -222,9 +276,7 @@ func TestWF5_AGroupThatHasHadARunGetsItsRetryOnlyAfterASeek(t *testing.T) {
 	assert.Equal(t, got[0].State, job.Skipped)
 
 	r.replays("plain " + last)
-	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "other", To: toTheStart}
-	_, err = r.b.Admin.Seek(r.Context(), seek)
-	r.must(err)
+	r.seekAs("other")
 	r.popAs("other", 10).want("plain " + last)
 }
 
@@ -280,6 +332,7 @@ func TestP11_AQueueStaysParallelWhileARunMayGoOn(t *testing.T) {
 	r.take("q").end("dlq", "")
 	isRefused()
 	r.retryAndComplete(func(*stepWorker) {})
+	r.runFor(state.Millisecond)
 	r.settings("q", "delivery=ordered")
 }
 

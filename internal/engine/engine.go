@@ -94,6 +94,9 @@ func (e *Engine) NextTimestamp() int64 { return max(e.Now(), e.State.LastTimesta
 // live state and a replayed one cannot differ. The caller holds the lock, and responds only after
 // Await. An empty record changes nothing, and returns the last LSN.
 func (e *Engine) Commit(rec *state.Record) queend.LSN {
+	if rec.BeforeCommit != nil {
+		rec.BeforeCommit()
+	}
 	if rec.Empty() {
 		return e.Log.Last()
 	}

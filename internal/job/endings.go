@@ -19,7 +19,7 @@ type endings struct {
 	engine *engine.Engine
 	state  *state.State
 
-	// Signal receives when a parent, a child or a reserved message may be waiting for EndRuns.
+	// Signal receives when a parent or a child may be waiting for EndRuns.
 	Signal chan struct{}
 
 	// The state lock guards these.
@@ -66,8 +66,7 @@ func (all *endings) note(key state.RunKey) {
 		return
 	}
 	run, _ := all.state.Run(key)
-	isReserved := all.state.Partitions.Peek(run.At.Partition).IsReserved(run.At.Offset) // a new group would miss it
-	if isReserved || run.HasParent() || run.Children > run.ChildrenEnded {
+	if run.HasParent() || run.Children > run.ChildrenEnded {
 		engine.Notify(all.Signal)
 	}
 }
@@ -140,12 +139,10 @@ func (all *endings) Cancelled(key *state.AnnotationKey) {
 	}
 }
 
-// Placed notes a child whose new message may expire, and a run that begins on a reserved message, which may have
-// failed already.
+// Placed notes a child whose new message may expire.
 func (all *endings) Placed(run *state.Run) {
 	p := all.state.Partitions.Peek(run.At.Partition)
-	mayExpire := run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset)
-	if mayExpire || p.IsReserved(run.At.Offset) {
+	if run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
 		all.note(run.RunKey)
 	}
 }

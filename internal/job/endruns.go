@@ -165,11 +165,6 @@ func (x *runEnder) planRecord(keys []state.RunKey) (done int, err error) {
 		}
 	}
 	statuses := x.statusOfRuns(runs)
-	for i := 0; i < len(runs) && x.Ready && x.Err == nil; i++ {
-		if statuses[i].State.Final() && !runs[i].Scheduled {
-			x.Release(x.svc.engine, runs[i].At)
-		}
-	}
 	if !x.Ready || x.Err != nil {
 		return 0, nil
 	}
@@ -218,6 +213,9 @@ func (x *runEnder) settle(run *state.Run, v *status) {
 	if run.HasParent() && !run.Reported {
 		x.change(run).Reported = true
 		x.report(run, v, &parent)
+	}
+	if !run.Scheduled { // no cursor has passed a run that is only marked as cancelled, or whose group is deleted
+		outcome.Release(x.svc.engine, x.rec, run.At)
 	}
 	x.removeOrphanedTimer(run)
 	switch {

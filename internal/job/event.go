@@ -42,7 +42,7 @@ func (svc *Service) Send(ctx context.Context, scope Scope, ref Ref, event Event)
 			return err
 		}
 		number = run.Events + 1
-		return r.commitEvent(&run, earlier, entry)
+		return r.commitEvent(&v, &run, earlier, entry)
 	})
 	return number, cmp.Or(svc.engine.AwaitAll(ctx), err)
 }
@@ -73,7 +73,7 @@ func (r *reader) runForEvent(v *status) (run state.Run, earlier []state.Address,
 	return run, nil, err
 }
 
-func (r *reader) commitEvent(run *state.Run, earlier []state.Address, entry journal.Entry) error {
+func (r *reader) commitEvent(v *status, run *state.Run, earlier []state.Address, entry journal.Entry) error {
 	if err := journal.CheckRoom(&run.Journal, &entry); err != nil {
 		return err
 	}
@@ -85,6 +85,9 @@ func (r *reader) commitEvent(run *state.Run, earlier []state.Address, entry jour
 	}
 	rec.Add(&state.RunSet{Run: *run})
 	outcome.Supersede(r.State, rec, earlier...)
+	if v.State.Final() { // the run may begin on a dead letter
+		outcome.Release(r.svc.engine, rec, run.At)
+	}
 	if run.IsAwaited() {
 		r.wake(rec, run)
 	}

@@ -25,7 +25,9 @@ type Record struct {
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
 	OutcomeSlots               map[queend.QueueID]*OutcomeSlots
-	Drains                     bool // it completes a leased message while the memory is full (A20)
+	Drains                     bool      // it completes a leased message while the memory is full (A20)
+	Releases                   []Address // see outcome.Release
+	BeforeCommit               func()    // adds the events that depend on all others, unless it is nil
 
 	needsCounted bool                 // see movesGroup
 	head         [timestampBytes]byte // the buffer of Encoder until the first event
@@ -96,6 +98,13 @@ func (r *Record) Empty() bool { return len(r.Encoder.Buf) == timestampBytes }
 
 // Size returns the encoded size so far.
 func (r *Record) Size() int { return len(r.Encoder.Buf) }
+
+// EachEvent passes the events so far to visit, as DecodeRecord does.
+func (r *Record) EachEvent(visit func(Event)) {
+	if _, err := DecodeRecord(r.Encoder.Buf, visit); err != nil {
+		panic("broker: own record does not decode: " + err.Error())
+	}
+}
 
 // DeadLetterSlot is where the record's next dead letter of a queue goes. The state cannot tell
 // that, because the record may create the partition and add several dead letters.

@@ -12,6 +12,7 @@
 //	history.go             the attempts and the log of a job
 //	run.go                 the chunks of journals, and what is kept of a run
 //	superseded.go          the messages that a run has left behind
+//	release.go             the last message of a run, which other groups may get
 //	notice.go              telling another queue of a failure
 //	imported.go            the entries from another broker
 //	restored.go            the messages that have come back after a purge

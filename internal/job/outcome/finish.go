@@ -39,6 +39,7 @@ func Finish(e *engine.Engine, rec *state.Record, s *Step) {
 		return
 	}
 	f := newFinisher(For(e, rec, s.Group), s)
+	f.mayEndRuns = s.Kind != Suspended && e.State.HasPlacedRuns()
 	if s.Jobs != nil {
 		f.passJobs()
 		s.Jobs.AddTo(rec)
@@ -82,6 +83,7 @@ type finisher struct {
 	newest         queend.Offset // the last message that a conflating group passes, which stands for the others
 	cancelled      []Entry
 	cancelledBytes int
+	mayEndRuns     bool
 	ranges         [Suspended + 1]*rangeWriter // by kind
 }
 
@@ -133,6 +135,9 @@ func (f *finisher) eachPending(from, end queend.Offset, visit func(first, after 
 
 func (f *finisher) passPending(from, end queend.Offset) {
 	f.eachPending(from, end, func(first, after queend.Offset) {
+		if f.mayEndRuns {
+			releaseRuns(f.w.engine, f.w.rec, f.Partition, first, after)
+		}
 		for annotation := range f.w.engine.State.Cancels(f.Partition, f.Group, first, after) {
 			off := annotation.At.Offset
 			f.passUncancelled(first, off)

@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"maps"
-	"slices"
 	"strconv"
 
 	"queend"
 	"queend/internal/disk/codec"
-	"queend/internal/engine"
-	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
 
@@ -109,34 +105,6 @@ func (w Writer) Resume(run state.Run, at state.Address) {
 	if Partition(s, owner, Logged) != nil || Partition(s, owner, Failed) != nil { // only a history needs the link
 		w.Add(Entry{Kind: Resumed, Job: Job{At: at}, First: before})
 	}
-}
-
-// Release commits that the last message of a finished run is no longer reserved, so that a new group or a seek back
-// gets it (WF5). The other groups skip it now, because they may have had an earlier message of the run.
-func (r *Reader) Release(e *engine.Engine, at state.Address) {
-	p, off := r.State.Partitions.Peek(at.Partition), at.Offset
-	if !p.IsReserved(off) {
-		return
-	}
-	rec := e.Begin()
-	for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
-		g := p.Queue.Groups[name]
-		if !g.Popped || p.Reservations().Next(name, off) == off {
-			continue
-		}
-		pos, exact := delivery.PositionOf(r.Lookup, g, p)
-		if !r.Needs(exact) || !pos.Cursor.Parallel(p) { // steps do not work in an ordered partition
-			return
-		}
-		if off >= pos.Untouched() {
-			edit := pos.EditJobs(g, p)
-			edit.Finish(off, off+1)
-			edit.AddTo(rec)
-		}
-		For(e, rec, g).addRange(new(rangeEntry(Skipped, p.ID, off, off+1)))
-	}
-	rec.Add(&state.Reserved{Partition: p.ID, Reservation: state.Reservation{First: off, Last: off}})
-	e.Commit(rec)
 }
 
 // BeforeSuspensions returns the earlier messages of a job that has woken, the oldest first, as far as a history shows

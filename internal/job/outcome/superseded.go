@@ -37,11 +37,11 @@ func Supersede(s *state.State, rec *state.Record, messages ...state.Address) {
 	}
 }
 
-// byPartition sorts some messages, and yields those of each partition once, as ranges of one.
+// byPartition yields the distinct messages of each partition in order, as ranges of one. It changes the slice.
 func byPartition(messages []state.Address) iter.Seq2[queend.PartitionID, []state.OffsetRange] {
 	slices.SortFunc(messages, state.Address.Compare)
 	return func(yield func(queend.PartitionID, []state.OffsetRange) bool) {
-		for rest := messages; len(rest) > 0; {
+		for rest := slices.Compact(messages); len(rest) > 0; {
 			p := rest[0].Partition
 			var ranges []state.OffsetRange
 			for ; len(rest) > 0 && rest[0].Partition == p; rest = rest[1:] {

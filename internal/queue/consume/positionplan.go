@@ -202,7 +202,7 @@ func (x *positionPlan) readRecord() {
 	if x.rec.Queues+x.rec.Partitions == 0 {
 		return
 	}
-	x.eachEvent(func(ev state.Event) {
+	x.rec.EachEvent(func(ev state.Event) {
 		switch ev := ev.(type) {
 		case *state.QueueSet:
 			if ev.Tenant == x.tenant {
@@ -216,13 +216,4 @@ func (x *positionPlan) readRecord() {
 			x.groups[nameInQueue{ev.Queue, ev.Name}] = ev.ID
 		}
 	})
-}
-
-func (x *positionPlan) eachEvent(visit func(state.Event)) {
-	if x.rec.Empty() {
-		return
-	}
-	if _, err := state.DecodeRecord(x.rec.Encoder.Buf, visit); err != nil {
-		panic("broker: own record does not decode: " + err.Error())
-	}
 }
