@@ -168,8 +168,8 @@ func onePartition() (*State, *Partition) {
 }
 
 // reserveAtRandom returns a partition, its reserved messages, and those of them that are not for the group "a".
-func reserveAtRandom(t trial) (p *Partition, reserved, foreign plainSet) {
-	s, p := onePartition()
+func reserveAtRandom(t trial) (s *State, p *Partition, reserved, foreign plainSet) {
+	s, p = onePartition()
 	for p.End < plainEnd-4 {
 		r := Reservation{First: p.End, Last: p.End + t.below(3), Group: []string{"", "a", "b", "c"}[t.IntN(4)]}
 		p.End = r.Last + 1
@@ -182,12 +182,17 @@ func reserveAtRandom(t trial) (p *Partition, reserved, foreign plainSet) {
 			foreign.add(r.First, r.Last)
 		}
 	}
-	return p, reserved, foreign
+	return s, p, reserved, foreign
 }
 
 func TestReservationsAgreeWithAPlainSet(t *testing.T) {
 	forTrials(t, 100, func(t trial) {
-		p, reserved, foreign := reserveAtRandom(t)
+		s, p, reserved, foreign := reserveAtRandom(t)
+		for range t.IntN(3) * 20 {
+			off := t.below(plainEnd)
+			(&Reserved{Partition: 1, Reservation: Reservation{First: off, Last: off}}).apply(s, 0)
+			reserved[off], foreign[off] = false, false
+		}
 		all := slices.Clone(p.Reservations())
 		overlapping := func(from, end queend.Offset) Reservations {
 			return slices.DeleteFunc(slices.Clone(all), func(r Reservation) bool {
@@ -215,4 +220,18 @@ func TestReservationsAgreeWithAPlainSet(t *testing.T) {
 			t.agrees(p.CountFor("a", from, end) == retained, "CountFor", all, off, from, end)
 		}
 	})
+}
+
+func TestReleasingAnEarlyReservationLeavesTheLaterOnesInPlace(t *testing.T) {
+	var all Reservations
+	for off := range queend.Offset(100) {
+		all = all.with(Reservation{First: 2 * off, Last: 2 * off, Group: "a"})
+	}
+	last := &all[len(all)-1]
+	for off := range queend.Offset(90) {
+		all = all.without(2 * (off ^ 1))
+	}
+	if len(all) != 10 || &all[9] != last || all[0].streak != last.streak {
+		t.Fatalf("the reservations are %v, or have moved", all)
+	}
 }

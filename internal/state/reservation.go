@@ -15,6 +15,9 @@ type Reservation struct {
 	First queend.Offset `dump:"first"`
 	Last  queend.Offset `dump:"last"`
 	Group string        `dump:"group"`
+
+	// streak is the same only for neighbours with one group, so that a search can skip them together.
+	streak int `dump:"-"`
 }
 
 // Reservations are those of one partition, in the order of their offsets.
@@ -38,6 +41,14 @@ func (r Reservations) Within(from, end queend.Offset) Reservations {
 	return r[:sort.Search(len(r), func(i int) bool { return r[i].First >= end })]
 }
 
+// fromOther returns the reservations from the first one for another group on.
+func (r Reservations) fromOther(group string) Reservations {
+	for len(r) > 0 && r[0].Group == group {
+		r = r[sort.Search(len(r), func(i int) bool { return r[i].streak != r[0].streak }):]
+	}
+	return r
+}
+
 // IsReserved reports whether a retained message is for one group only. The partition may be nil.
 func (p *Partition) IsReserved(off queend.Offset) bool {
 	return p != nil && off >= p.Start && len(p.Reservations().Within(off, off+1)) > 0
@@ -47,10 +58,8 @@ func (p *Partition) IsReserved(off queend.Offset) bool {
 func (p *Partition) CountFor(group string, from, end queend.Offset) int64 {
 	from, end = max(from, p.Start), min(end, p.End)
 	n := max(end-from, 0)
-	for _, r := range p.Reservations().Within(from, end) {
-		if r.Group != group {
-			n -= min(r.Last+1, end) - max(r.First, from)
-		}
+	for r := p.Reservations().Within(from, end).fromOther(group); len(r) > 0; r = r[1:].fromOther(group) {
+		n -= min(r[0].Last+1, end) - max(r[0].First, from)
 	}
 	return int64(n)
 }
@@ -92,10 +101,8 @@ func (r Reservations) Previous(group string, off queend.Offset) queend.Offset {
 
 // Until returns the first offset in [from, end) that is reserved for another group, or end.
 func (r Reservations) Until(group string, from, end queend.Offset) queend.Offset {
-	for r = r.from(from); len(r) > 0 && r[0].First < end; r = r[1:] {
-		if r[0].Group != group {
-			return max(r[0].First, from)
-		}
+	if other := r.from(from).fromOther(group); len(other) > 0 && other[0].First < end {
+		return max(other[0].First, from)
 	}
 	return end
 }
@@ -135,7 +142,7 @@ func (v *Reserved) apply(s *State, _ int64) {
 	case n > 0 && all[n-1].Last+1 == v.First && all[n-1].Group == v.Group:
 		all[n-1].Last = v.Last // a bulk replay needs only one
 	default:
-		all = append(all, v.Reservation)
+		all = all.with(v.Reservation)
 	}
 	if p.Queue.reservations == nil {
 		p.Queue.reservations = map[queend.PartitionID]Reservations{}
@@ -147,14 +154,33 @@ func (v *Reserved) apply(s *State, _ int64) {
 	s.Observer.Reserved(p)
 }
 
-// without removes one message from the reservations, in place.
+// with appends a reservation.
+func (r Reservations) with(next Reservation) Reservations {
+	if len(r) > 0 {
+		last := &r[len(r)-1]
+		next.streak = last.streak
+		if last.Group != next.Group {
+			next.streak++
+		}
+	}
+	return append(r, next)
+}
+
+// without removes one message from the reservations, in place. Runs mostly end in order, so it closes a gap from the
+// nearer end.
 func (r Reservations) without(off queend.Offset) Reservations {
 	i := len(r) - len(r.from(off))
 	if i == len(r) || r[i].First > off {
 		return r
 	}
-	parts := Reservations{{r[i].First, off - 1, r[i].Group}, {off + 1, r[i].Last, r[i].Group}}
-	return slices.Replace(r, i, i+1, slices.DeleteFunc(parts, func(x Reservation) bool { return x.First > x.Last })...)
+	parts := Reservations{r[i], r[i]}
+	parts[0].Last, parts[1].First = off-1, off+1
+	parts = slices.DeleteFunc(parts, func(x Reservation) bool { return x.First > x.Last })
+	if len(parts) == 0 && i < len(r)/2 {
+		copy(r[1:], r[:i])
+		return r[1:]
+	}
+	return slices.Replace(r, i, i+1, parts...)
 }
 
 // trimReservations forgets the reservations that end before the partition's first message.
