@@ -90,6 +90,7 @@ func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	b.Query = inspect.NewQueries(e, b.Store, scanner, b.Traffic, b.delivery, b.DeadLetters, b.Jobs)
 	b.Inspect = inspect.New(e, b.Store, scanner, b.Traffic, b.delivery, b.capacity, b.Losses)
 	b.Admin = admin.New(e, b.Store, scanner, b.delivery, b.Producer, b.DeadLetters)
+	b.Admin.EndRuns = b.Jobs.EndRuns
 	b.Telemetry = inspect.NewTelemetry(e, b.Store, scanner, b.Traffic, b.delivery, b.Producer, b.Admin)
 	b.Shipper = backup.NewShipper(e, b.Store)
 	if cfg.Objects.RestoreIfEmpty {

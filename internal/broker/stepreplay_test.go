@@ -48,6 +48,13 @@ func TestWF5_AReplayGivesAFinishedJobOnce(t *testing.T) {
 	}
 }
 
+func TestWF5_ASeekRightAfterTheAckGivesTheRunWithoutItsJournal(t *testing.T) {
+	r := newStepRig(t)
+	r.take("q").step("one", "1").end("completed", "")
+	r.seekJobs(toTheStart)
+	assert.Assert(t, !r.popAs("", 10).want("a").Messages[0].Journal)
+}
+
 func TestWF5_AReplayGivesNoCopyOfASuspendedJob(t *testing.T) {
 	r := newPoolRig(t, "onExpiry=deadLetter")
 	r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 3 }) // which its first message outlives

@@ -49,6 +49,11 @@ type SeekResult struct {
 // It writes one record per store.BulkScanStep partitions, so that a large queue does not block other
 // requests. A crash can leave such a queue partly moved, which a repeated seek completes.
 func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
+	var hasRuns bool
+	svc.engine.Locked(func() { hasRuns = svc.state.HasRuns(state.QueueKey{Tenant: r.Tenant, Name: r.Queue}) })
+	if hasRuns && !r.DryRun {
+		svc.EndRuns(engine.Request) // or a run that has just finished would come back with its journal (WF5)
+	}
 	s := seeker{svc: svc, req: r}
 	s.req.Group = state.OrQueueMode(r.Group)
 	for lookup := svc.store.NewLookupUntil(ctx); !s.done; {

@@ -21,6 +21,9 @@ type Service struct {
 	delivery    *delivery.Dispatcher
 	producer    *produce.Service
 	deadLetters *deadletter.Service
+
+	// EndRuns moves the finished runs out of memory. The broker sets it, and the caller must not hold the lock.
+	EndRuns func(engine.TaskKind)
 }
 
 func New(
