@@ -180,10 +180,13 @@ func (r *jobRun) skip() {
 	t := r.find(req.Group, req.Partition, got.Offset)
 	r.log("skip %s: %v", req.Group, t.modelJob)
 	r.require(t.pending() && t.offset <= some.offset, "A12: %v is skipped", t)
-	if req.DeadLetter && t.cancelledAt() == 0 {
-		r.giveUp(t, failed)
-	} else {
+	switch {
+	case !req.DeadLetter || t.cancelledAt() != 0:
 		t.life.pass(r.now, skipped, "")
+	case t.getsNoLetter:
+		t.life.finish(r.now, failed)
+	default:
+		r.giveUp(t, failed)
 	}
 	t.done = true
 }

@@ -144,6 +144,12 @@ func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 	r.scheduled = slices.DeleteFunc(r.scheduled, func(j *modelJob) bool { return j.name() == n })
 	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return r.isReplacedBy(l, n) })
 	earlier := r.unfinished(n)
+	for _, t := range r.tasks(func(t *task) bool { return t.root().name() == n && t.pending() && !t.passed }) {
+		isRunning := slices.ContainsFunc(earlier, func(other *task) bool { return other.modelJob == t.modelJob })
+		if t.expires <= r.now && t.cancelledAt() == 0 && !isRunning {
+			t.getsNoLetter = true
+		}
+	}
 	for _, t := range slices.Concat(earlier, by.follows) {
 		if t.cancels[""] == 0 && !t.removed {
 			t.cancels[""], t.isReplaced = r.now, true
@@ -152,10 +158,10 @@ func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 	return len(by.follows) > 0 || slices.ContainsFunc(earlier, r.running)
 }
 
-// isReplacedBy reports whether a new version deletes a dead letter. One of the same transaction stays. That of a replay
-// may stay once the replay is no longer the job of its group, because nothing keeps its link then (J7).
+// isReplacedBy reports whether a new version deletes a dead letter. That of a replay may stay once the replay is no
+// longer the job of its group, because nothing keeps its link then (J7).
 func (r *jobRun) isReplacedBy(l *jobLetter, n jobName) (is bool) {
-	if l.root().name() != n || l.letterID.IsZero() {
+	if l.root().name() != n {
 		return false
 	}
 	isLinked := l.life.first != nil && l.life.first.replay == l.life && !l.life.isOrphan

@@ -48,6 +48,7 @@ type modelJob struct {
 	isIDOffloaded       bool             // only the bucket has its id
 	cancels             map[string]int64 // their times, by group; "" stands for all
 	isReplaced          bool             // the cancel for all is that of a push with replace
+	getsNoLetter        bool             // it had expired when such a push came
 
 	serial     int // is in the payload, and tells it from others with its id
 	ttl        int64

@@ -286,6 +286,13 @@ func (r *jobRun) followSweep() {
 	annotations := r.h.annotations()
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
+		if j.getsNoLetter && !annotations[noteAt{state.Replacement, jobQueue, "", at}] {
+			left := r.tasks(func(t *task) bool {
+				return t.modelJob == j && t.pending() && !r.h.hasPassed(jobQueue, t.group.name, at)
+			})
+			r.require(len(left) == 0, "J11: nothing keeps %v from becoming a dead letter", left)
+			j.getsNoLetter = false
+		}
 		for group, since := range j.cancels {
 			tasks := r.tasks(func(t *task) bool {
 				return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name

@@ -368,7 +368,7 @@ func (r *jobRun) drain() {
 			r.require(len(left) == 0, "%s is left with %v", g.name, left)
 			r.require(r.depth(g).Pending == 0, "%s is left with %+v", g.name, r.depth(g))
 			unfiled := those(g.tasks, func(t *task) bool {
-				return t.pending() && !t.unmatched() && t.cancelledAt() == 0
+				return t.pending() && !t.unmatched() && t.cancelledAt() == 0 && !t.getsNoLetter
 			})
 			r.require(!r.filesExpired || len(unfiled) == 0, "FL45: %v have no dead letter", unfiled)
 		})
@@ -418,6 +418,7 @@ type jobLetter struct {
 
 func (r *jobRun) giveUp(t *task, end job.State) {
 	r.require(t.cancelledAt() == 0, "J6: %v is cancelled, and becomes a dead letter", t)
+	r.require(!t.getsNoLetter, "J11: %v is replaced, and becomes a dead letter", t)
 	t.life.finish(r.now, end)
 	r.letters = append(r.letters, &jobLetter{task: *t, state: end})
 	t.done = true

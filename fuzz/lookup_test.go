@@ -162,7 +162,7 @@ type noteAt struct {
 func (h *harness) annotations() map[noteAt]bool {
 	e, all := h.b.Engine, map[noteAt]bool{}
 	e.Locked(func() {
-		for _, kind := range []state.AnnotationKind{state.Cancellation, state.Progress} {
+		for _, kind := range []state.AnnotationKind{state.Cancellation, state.Progress, state.Replacement} {
 			for n := range e.State.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
 				if p := e.State.Partitions.Peek(n.At.Partition); p != nil {
 					all[noteAt{kind, p.Queue.Name, n.Group, place{p.Name, n.At.Offset}}] = true

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -345,6 +346,142 @@ func TestJ11_NoRetryRunsAVersionThatWasReplaced(t *testing.T) {
 			assert.Assert(t, r.isReplayed(other))
 		}
 	}
+}
+
+// pushExpired pushes a version, and lets it expire without a pop.
+func (r *rig) pushExpired(payload string) {
+	r.Helper()
+	item := version(payload)
+	item.Options.TTLSeconds = 1
+	r.wantStatuses("queued", item)
+	r.later(3 * state.Second)
+}
+
+func TestJ11_AnExpiredVersionGetsNoDeadLetterAfterAReplace(t *testing.T) {
+	const files = "onExpiry=deadLetter"
+	for name, test := range map[string]struct {
+		options       []string
+		before, after func(*rig)
+	}{
+		"by a pop":               {options: []string{files}},
+		"after a restart":        {options: []string{files}, after: func(r *rig) { r.flushed(); r.reopen() }},
+		"after a long time":      {options: []string{files}, after: func(r *rig) { r.runFor(3 * state.Day) }},
+		"under a later option":   {after: func(r *rig) { r.settings("q", files) }},
+		"behind a later version": {options: []string{files}, before: func(r *rig) { r.pushExpired("2") }},
+		"behind a later version on the disk": {options: []string{files}, before: func(r *rig) {
+			r.pushExpired("2")
+			r.flushed()
+			r.pushExpired("3")
+			r.flushed()
+		}},
+		"by a skip": {after: func(r *rig) {
+			skip := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "Default", DeadLetter: true}
+			_, err := r.b.Admin.Skip(r.Context(), skip)
+			r.must(err)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newPoolRig(t, append(test.options, "dedupWindowSeconds=1")...)
+			r.pop(1).want("")
+			r.pushExpired("1")
+			if test.before != nil {
+				test.before(r)
+			}
+			r.wantStatuses("queued", version("9", "replace"))
+			if test.after != nil {
+				test.after(r)
+			}
+			r.runAll("9")
+			assert.Equal(t, r.deadLetters(), "")
+			r.lastingStates("a=completed")
+			r.runFor(3 * state.Day)
+			assert.Equal(t, r.b.Engine.State.JobAnnotations.Len(), 0)
+		})
+	}
+}
+
+func TestJ11_AReplacedVersionStaysExpired(t *testing.T) {
+	r := newPoolRig(t, "onExpiry=deadLetter", "onFailure=notices")
+	item := version("1")
+	item.Options.TTLSeconds = 5
+	r.wantStatuses("queued", item)
+	w := r.take("q")
+	r.must(w.tryRecord(childrenOf(kid("kids"))))
+	w.end("failed", "")
+	r.later(state.Minute)
+	r.wantStatuses("queued", version("2", "replace"))
+	r.runFor(state.Millisecond)
+	r.runAll("2")
+	assert.Equal(t, r.deadLetters(), "")
+	assert.Assert(t, strings.Contains(string(r.take("notices").Messages[0].Payload), `"expired"`))
+	r.take("kids") // it is not cancelled (WF7)
+}
+
+func TestJ11_AnExportCancelsAnExpiredVersionThatWasReplaced(t *testing.T) {
+	r := newPoolRig(t, "onExpiry=deadLetter")
+	r.pushExpired("1")
+	r.wantStatuses("queued queued", version("2", "replace"), version("3", "replace"))
+	got, err := r.b.Admin.Completions(r.Context(), state.DefaultTenant, "q", "", 0)
+	r.must(err)
+	var offsets []queend.Offset
+	for _, key := range got.Cancelled {
+		offsets = append(offsets, key.At.Offset)
+	}
+	slices.Sort(offsets)
+	assert.DeepEqual(t, offsets, []queend.Offset{0, 1})
+}
+
+func TestJ11_ReplaceEndsEveryUnfinishedVersion(t *testing.T) {
+	for name, prepare := range map[string]func(*rig){
+		"with its attempts used up": func(r *rig) {
+			r.wantStatuses("queued", version("1"))
+			r.pop(1).want("a")
+			r.later(state.Hour)
+		},
+		"without a window": func(r *rig) {
+			r.settings("q", "dedupWindowSeconds=0")
+			for _, priority := range []string{"0", "0", "7", "0"} {
+				r.wantStatuses("queued", version("1", priority))
+			}
+		},
+		"after a seek": func(r *rig) {
+			r.settings("q", "dedupWindowSeconds=1")
+			for range 3 {
+				r.wantStatuses("queued", version("1"))
+				r.runAll("1")
+				r.later(3 * state.Second)
+			}
+			r.seekJobs(toTheStart)
+		},
+		"beside the retry of another group": func(r *rig) {
+			r.pop(1).want("")
+			r.wantStatuses("queued", version("1"))
+			r.popAs("other", 1).want("a").settleJobs("dlq")
+			_, err := r.b.Jobs.Retry(r.Context(), scopeOfQ("other"), refOf("a"), nil)
+			r.must(err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newPoolRig(t, "maxDeliveries=1")
+			prepare(r)
+			r.wantStatuses("queued", version("2", "replace"))
+			r.runAll("2")
+			r.runAll("")
+			assert.Equal(t, r.deadLetters(), "")
+		})
+	}
+}
+
+func TestJ11_ReplaceDeletesTheDeadLetterOfItsOwnTransaction(t *testing.T) {
+	r := newPoolRig(t)
+	r.wantStatuses("queued", version("1"))
+	r.pushTo("q", "", "b")
+	acks, next := r.pop(2).itemsFor("dlq"), version("2", "replace")
+	assert.Equal(t, r.transact([]consume.TxnOp{{Ack: &acks[0]}, {Ack: &acks[1]}, {Push: &next}}).Reason, "")
+	r.reopen()
+	assert.Equal(t, len(r.b.Engine.State.DeadLetters), 1)
+	assert.Assert(t, !r.job("b").DeadLetter.IsZero())
+	r.runAll("2")
 }
 
 func TestJ11_ReplaceDeletesTheDeadLetterOfAReplayIntoAnotherPartition(t *testing.T) {

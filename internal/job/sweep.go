@@ -28,7 +28,9 @@ type sweeper struct {
 	linksAt int64
 }
 
-var noteKinds = [...]state.AnnotationKind{state.Progress, state.Cancellation, state.TimerCancellation}
+var noteKinds = [...]state.AnnotationKind{
+	state.Progress, state.Cancellation, state.TimerCancellation, state.Replacement,
+}
 
 // Sweep examines some annotations of each kind, and goes on while it finds many that are no longer needed. Now and then
 // it trims the links and the journals too.

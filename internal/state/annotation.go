@@ -16,6 +16,7 @@ const (
 	Cancellation      AnnotationKind = "cancel"      // the message must not be delivered again (J6)
 	TimerCancellation AnnotationKind = "timerCancel" // the same for one group and the message that a timer will push
 	Progress          AnnotationKind = "progress"    // what the worker of the message has last reported (J4)
+	Replacement       AnnotationKind = "replaced"    // the message had expired when a newer version came (J11)
 )
 
 // AnnotationKey identifies a JobAnnotation.
@@ -76,7 +77,7 @@ func (k *AnnotationKey) decode(d *codec.Decoder) {
 	k.Kind, k.Queue = AnnotationKind(d.Text()), queend.QueueID(d.Uint())
 	k.At = Address{queend.PartitionID(d.Uint()), d.Offset()}
 	k.Timer, k.Group = d.Text(), d.Text()
-	known := k.Kind == Cancellation || k.Kind == TimerCancellation || k.Kind == Progress
+	known := k.Kind == Cancellation || k.Kind == TimerCancellation || k.Kind == Progress || k.Kind == Replacement
 	valid := known && k.Fits()
 	if d.Err == nil && !valid {
 		d.Fail("a note has an invalid key")
@@ -220,6 +221,12 @@ func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n JobAnnota
 // IsCancelled reports whether CancelOf finds an annotation.
 func (s *State) IsCancelled(p *Partition, g *Group, off queend.Offset) bool {
 	_, found := s.CancelOf(p, g, off)
+	return found
+}
+
+// HasReplacement reports whether a message has an annotation of that kind, and so must not become a dead letter.
+func (s *State) HasReplacement(p *Partition, off queend.Offset) bool {
+	_, found := s.JobAnnotation(AnnotationKey{Kind: Replacement, Queue: p.Queue.ID, At: Address{p.ID, off}})
 	return found
 }
 

@@ -23,7 +23,24 @@ const (
 )
 
 // StageOf returns the stage of the message at an address, which need not exist.
-func (r *Reader) StageOf(at state.Address) (stage Stage) {
+func (r *Reader) StageOf(at state.Address) Stage { return r.versionOf(Job{At: at}).Stage }
+
+// Version is a message that a push with replace meets.
+type Version struct {
+	Job
+	Stage     Stage
+	IsExpired bool // it is Over, but a group has yet to pass it
+}
+
+func (r *Reader) versionOf(job Job) Version {
+	v := Version{Job: job, Stage: r.stageWithoutExpiry(job.At)}
+	if v.Stage == Pending && r.HasExpired(job.At) {
+		v.Stage, v.IsExpired = Over, true
+	}
+	return v
+}
+
+func (r *Reader) stageWithoutExpiry(at state.Address) (stage Stage) {
 	p, off := r.State.Partitions.Peek(at.Partition), at.Offset
 	if p == nil || off < p.Start || off >= p.End {
 		return Over
@@ -40,9 +57,6 @@ func (r *Reader) StageOf(at state.Address) (stage Stage) {
 		case !r.State.IsCancelled(p, g, off):
 			stage = Pending
 		}
-	}
-	if stage == Pending && r.HasExpired(at) {
-		return Over
 	}
 	return stage
 }
@@ -69,10 +83,7 @@ type Unfinished struct {
 // If all that it meets are Over, it returns the last of those.
 func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset) (found Unfinished) {
 	for from := r.NextPending(p, p.LocalIDs()); from < end; from = r.NextPending(p, from) {
-		last := end - 1
-		if !p.InTail(from) {
-			last = min(last, p.Runs()[p.Runs().At(from)].Last)
-		}
+		last := min(end-1, lastOfRun(p, from))
 		m, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
 		if r.Needs(ready) && m.Found {
 			job := JobAt(p, m.Offset, id)
@@ -84,6 +95,46 @@ func (r *Reader) FindUnfinished(p *state.Partition, id []byte, end queend.Offset
 		from = last + 1
 	}
 	return found
+}
+
+// lastOfRun returns the last offset of the stored run or the tail that has a message.
+func lastOfRun(p *state.Partition, off queend.Offset) queend.Offset {
+	if p.InTail(off) {
+		return p.End - 1
+	}
+	return p.Runs()[p.Runs().At(off)].Last
+}
+
+// Versions searches like FindUnfinished, but goes on to find every message with the id that a group has yet to pass.
+// Some of its results are passed.
+func (r *Reader) Versions(p *state.Partition, id []byte) (all []Version) {
+	for from := r.NextPending(p, p.LocalIDs()); from < p.End; from = r.NextPending(p, from) {
+		last := lastOfRun(p, from)
+		all, from = r.appendVersions(all, p, id, from, last), last+1
+	}
+	return all
+}
+
+// appendVersions is Versions for [from, last]. An id may have very many messages, so it narrows the range from both
+// ends: it leaves out the oldest if they are passed, and those that an earlier replacement has dealt with.
+func (r *Reader) appendVersions(all []Version, p *state.Partition, id []byte, from, last queend.Offset) []Version {
+	for from <= last {
+		newest, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
+		if !r.Needs(ready) || !newest.Found {
+			break
+		}
+		all, last = append(all, r.versionOf(JobAt(p, newest.Offset, id))), newest.Offset-1
+		cancel, _ := r.State.CancelOf(p, AllGroups(p.Queue), newest.Offset)
+		if from > last || cancel.Value == Replaced || r.State.HasReplacement(p, newest.Offset) {
+			break
+		}
+		oldest, ready := r.Lookup.Find(p, id, state.BeforeAll, from, last)
+		if !r.Needs(ready) || !oldest.Found {
+			break
+		}
+		from = r.NextPending(p, oldest.Offset)
+	}
+	return all
 }
 
 // NextPending returns the first message from an offset on that an active group has yet to pass, or the end.
@@ -135,11 +186,11 @@ func (r *Reader) FindReplay(links []*state.Partition, home string, id []byte) (r
 	return replay, exists
 }
 
-// ReplaysOfID returns the replays of all jobs with an id.
-func (r *Reader) ReplaysOfID(links []*state.Partition, home string, id []byte) (all []Job) {
+// ReplaysOfID returns the replays of all jobs with an id. They may repeat.
+func (r *Reader) ReplaysOfID(links []*state.Partition, home string, id []byte) (all []Version) {
 	for _, p := range links {
 		for link := range r.each(p, idKey(home, id), 0) {
-			all = append(all, link.To)
+			all = append(all, r.versionOf(link.To))
 		}
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -50,7 +51,8 @@ func (svc *Service) Completions(
 			return true
 		}
 		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
-		out.addCancels(svc.state, p, from)
+		out.addCancels(svc.state, p, from, state.Cancellation)
+		out.addCancels(svc.state, p, from, state.Replacement) // a cancel leaves no dead letter either (J11)
 		out.addJournals(svc.state, p, from)
 		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
 			g := p.Queue.Groups[name]
@@ -90,20 +92,21 @@ func (c *Completions) addJournals(s *state.State, p *state.Partition, from queen
 	}
 }
 
-// addCancels fills Cancelled from an offset on. If they are too many, it sets More.
-func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend.Offset) {
-	at := state.Address{Partition: p.ID, Offset: max(from, p.Start)}
-	for annotation := range s.AnnotationsFrom(state.AnnotationKey{
-		Kind: state.Cancellation, Queue: p.Queue.ID, At: at,
-	}) {
-		if annotation.At.Partition != p.ID {
+// addCancels adds the annotations of a kind to Cancelled, from an offset on. If they are too many, it lowers More.
+func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend.Offset, kind state.AnnotationKind) {
+	at, most := state.Address{Partition: p.ID, Offset: max(from, p.Start)}, len(c.Cancelled)+maxExportedSpans
+	for annotation := range s.AnnotationsFrom(state.AnnotationKey{Kind: kind, Queue: p.Queue.ID, At: at}) {
+		off := annotation.At.Offset
+		if annotation.At.Partition != p.ID || off >= cmp.Or(c.More, p.End) {
 			return
 		}
-		if len(c.Cancelled) >= maxExportedSpans && annotation.At != at {
-			c.More = annotation.At.Offset
+		if len(c.Cancelled) >= most && annotation.At != at {
+			c.More = off
 			return
 		}
-		c.Cancelled, at = append(c.Cancelled, annotation.AnnotationKey), annotation.At
+		if kind == state.Cancellation || !s.IsCancelled(p, outcome.AllGroups(p.Queue), off) {
+			c.Cancelled, at = append(c.Cancelled, annotation.AnnotationKey), annotation.At
+		}
 	}
 }
 

@@ -36,7 +36,11 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 
 // File adds the events that make a message a dead letter of a group, which need not be registered (R30),
 // and returns its id. The caller moves the group's cursor in the same record, with the outcome that it returns.
+// A message that a newer version has replaced gets only that outcome, and the id is zero (J11).
 func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f *Entry) (queend.ID, outcome.Entry) {
+	if svc.state.HasReplacement(p, f.Message.Offset) {
+		return queend.ID{}, outcomeOf(rec, p, f)
+	}
 	m := f.Message
 	m.ID, m.TTLSeconds = svc.engine.MintID(rec.Timestamp), 0 // neither it nor its replay expires (FL45)
 	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{

@@ -40,12 +40,13 @@ func (j plannedJob) item() *plannedItem {
 
 // earlier is what an item does about the jobs that had its id.
 type earlier struct {
-	renames bool
-	follows bool // the item becomes a timer (see replace.go)
-	timers  []state.ScheduledJob
-	letters []*state.DeadLetter
-	message outcome.Unfinished
-	planned plannedJob // one of the same request; its target is nil if there is none
+	renames  bool
+	follows  bool // the item becomes a timer (see replace.go)
+	timers   []state.ScheduledJob
+	letters  []*state.DeadLetter
+	message  outcome.Unfinished // unless the item has Replace
+	versions []outcome.Version  // if it has
+	planned  plannedJob         // one of the same request; its target is nil if there is none
 }
 
 func (p *PushPlan) jobsOf(q *plannedQueue) *queueJobs {
@@ -183,30 +184,22 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 	hasName := x.jobs.names != nil && x.HasName(x.jobs.names, x.home, it.txn)
 	found.renames = hasName || wasReplayed || x.hasDeadLetter()
 	isUnique := x.jobs.unique && !it.unchecked
-	if isUnique || it.Replace || it.follows {
-		found.planned, found.message = x.planned(), replay
+	if it.Replace {
+		x.findReplaced(&found)
+	} else if isUnique || it.follows {
+		found.planned, found.message, found.timers = x.planned(), replay, x.timers()
 		if replay.Stage == outcome.Over {
 			found.message = x.unfinished()
 		}
 		// Such a job gets a name when it is passed, which must not be taken for that of this one.
 		found.renames = found.renames || found.message.ID != nil || found.planned.target != nil
-		if x.plan.Ends != nil && found.message.Stage != outcome.Over && x.plan.Ends(found.message.At) {
+		if found.message.Stage != outcome.Over && x.planEnds(found.message.At) {
 			found.message = outcome.Unfinished{}
-		}
-		if x.jobs.hasTimers && !it.fired && !x.plan.imported {
-			found.timers = x.Scheduled(state.QueueKey{Tenant: x.plan.tenant, Name: x.target.queue.name}, x.home, it.txn)
 		}
 		switch {
 		case it.follows && found.message.Stage != outcome.Over:
 			out.Status = PushScheduled
 			return true
-		case it.Replace:
-			found.follows = found.message.Stage == outcome.Running || x.target.plannedInPool(it).target != nil
-			found.letters = x.deadLetters()
-			found.keepWhatItReplaces()
-			for i := range found.timers {
-				x.Err = cmp.Or(x.Err, outcome.CheckOnce(&found.timers[i]))
-			}
 		case !it.follows && x.isDuplicate(&found, hasName, out):
 			return true
 		}
@@ -217,10 +210,38 @@ func (x *earlierSearch) run(out *pushOutcome) (stop bool) {
 	return false
 }
 
-// keepWhatItReplaces leaves out all that an earlier item of the request has dealt with.
-func (e *earlier) keepWhatItReplaces() {
-	if e.planned.target != nil && e.planned.item().Replace {
-		e.timers, e.letters, e.message = nil, nil, outcome.Unfinished{}
+// planEnds reports whether an ack of the same record ends a message.
+func (x *earlierSearch) planEnds(at state.Address) bool { return x.plan.Ends != nil && x.plan.Ends(at) }
+
+func (x *earlierSearch) timers() []state.ScheduledJob {
+	if !x.jobs.hasTimers || x.item.fired || x.plan.imported {
+		return nil
+	}
+	return x.Scheduled(state.QueueKey{Tenant: x.plan.tenant, Name: x.target.queue.name}, x.home, x.item.txn)
+}
+
+// findReplaced adds all that an item with Replace ends.
+func (x *earlierSearch) findReplaced(found *earlier) {
+	replays := x.ReplaysOfID(x.jobs.links, x.home, x.item.txn)
+	found.planned, found.timers, found.letters = x.planned(), x.timers(), x.deadLetters(replays)
+	found.versions = replays
+	for home := range x.target.homes {
+		found.versions = append(found.versions, x.Versions(home.live, x.item.txn)...)
+	}
+	found.renames = found.renames || len(found.versions) > 0 || found.planned.target != nil
+	found.follows = x.target.plannedInPool(&x.item).target != nil
+	for i := range found.versions {
+		v := &found.versions[i]
+		if v.Stage != outcome.Over && x.planEnds(v.At) {
+			v.Stage = outcome.Over
+		}
+		found.follows = found.follows || v.Stage == outcome.Running
+	}
+	if found.planned.target != nil && found.planned.item().Replace { // that item has dealt with them
+		found.timers, found.letters, found.versions = nil, nil, nil
+	}
+	for i := range found.timers {
+		x.Err = cmp.Or(x.Err, outcome.CheckOnce(&found.timers[i]))
 	}
 }
 
@@ -268,7 +289,7 @@ func (x *earlierSearch) planned() plannedJob {
 func (x *earlierSearch) unfinished() (found outcome.Unfinished) {
 	for home := range x.target.homes {
 		end := home.live.End
-		if !x.item.Replace && !x.item.follows {
+		if !x.item.follows {
 			end = x.plan.oldBacklogOf(home).end
 		}
 		if m := x.FindUnfinished(home.live, x.item.txn, end); m.Stage != outcome.Over {
@@ -281,13 +302,13 @@ func (x *earlierSearch) unfinished() (found outcome.Unfinished) {
 }
 
 // deadLetters returns those of the earlier jobs, and of their replays.
-func (x *earlierSearch) deadLetters() (all []*state.DeadLetter) {
+func (x *earlierSearch) deadLetters(replays []outcome.Version) (all []*state.DeadLetter) {
 	q := x.target.queue.live
 	if q == nil || q.DeadLetters.Len() == 0 {
 		return nil
 	}
-	own := outcome.Job{Home: x.target.name, ID: x.item.txn}
-	for _, job := range append(x.ReplaysOfID(x.jobs.links, x.home, own.ID), own) {
+	own := outcome.Version{Job: outcome.Job{Home: x.target.name, ID: x.item.txn}}
+	for _, job := range append(replays, own) {
 		for _, home := range x.plan.svc.Homes(q, job.Home, job.ID) {
 			letters, ready := x.Lookup.DeadLetters(home, job.ID)
 			x.Needs(ready)

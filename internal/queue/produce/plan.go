@@ -34,8 +34,9 @@ type PushPlan struct {
 	Envelopes   Envelopes // see EncryptAhead
 	// Ends, if set, reports whether the record ends a message for all groups, whose id is then free (J11).
 	Ends   func(state.Address) bool
-	search earlierSearch // memory for that of each item
-	texts  []byte        // buffer for transaction ids made from message ids
+	search earlierSearch                 // memory for that of each item
+	filed  map[state.Address][]queend.ID // see takeFiled
+	texts  []byte                        // buffer for transaction ids made from message ids
 }
 
 // plannedQueue is a destination queue. Either it exists (live), or the push creates it.

@@ -10,8 +10,9 @@ import (
 	"queend/internal/state"
 )
 
-// An item with Replace is the newest version of its job (J11). It cancels the message of that, and removes its timers,
-// and its dead letters, whose replays would bring the old payload back.
+// An item with Replace is the newest version of its job (J11). It cancels the messages of that, and removes its timers,
+// and its dead letters, whose replays would bring the old payload back. A message that has expired stays so, and only
+// gets no dead letter when it is passed.
 //
 // A running attempt may still complete (see outcome.MustStop), so the item becomes a timer that follows it. So does an
 // item whose request stores its id with another priority. The two messages would have one timestamp and different
@@ -87,9 +88,33 @@ func (p *PushPlan) endEarlier(tg *target, it *plannedItem) {
 	for _, letter := range it.earlier.letters {
 		p.rec.Add(&state.DeadLetterGone{ID: letter.ID})
 	}
-	if m := &it.earlier.message; m.Stage != outcome.Over {
-		p.cancel(tg, it, m.At, m.ID)
+	for _, v := range it.earlier.versions {
+		key := state.AnnotationKey{Kind: state.Replacement, Queue: tg.queue.id, At: v.At}
+		if v.Stage != outcome.Over {
+			p.cancel(tg, it, v.At, v.ID)
+		} else if _, exists := p.svc.state.JobAnnotation(key); v.IsExpired && !exists {
+			annotation := state.JobAnnotation{AnnotationKey: key, Time: p.rec.Timestamp}
+			p.rec.Add(&state.AnnotationSet{JobAnnotation: annotation})
+		}
+		for _, id := range p.takeFiled(v.At) {
+			p.rec.Add(&state.DeadLetterGone{ID: id})
+		}
 	}
+}
+
+// takeFiled returns the dead letters of a message that the acks of the record have filed, and forgets them.
+func (p *PushPlan) takeFiled(at state.Address) []queend.ID {
+	if p.filed == nil && p.rec.DeadLetterSlots != nil {
+		p.filed = map[state.Address][]queend.ID{}
+		p.rec.EachEvent(func(ev state.Event) {
+			if letter, is := ev.(*state.DeadLettered); is {
+				of := state.Address{Partition: letter.Partition, Offset: letter.Offset}
+				p.filed[of] = append(p.filed[of], letter.ID)
+			}
+		})
+	}
+	defer delete(p.filed, at)
+	return p.filed[at]
 }
 
 // cancel leaves it to a claim to pass the message, because the record may change the cursors of its partition too.
