@@ -287,10 +287,11 @@ func (r *jobRun) followSweep() {
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
 		if j.getsNoLetter && !annotations[noteAt{state.Replacement, jobQueue, "", at}] {
-			left := r.tasks(func(t *task) bool {
-				return t.modelJob == j && t.pending() && !r.h.hasPassed(jobQueue, t.group.name, at)
-			})
-			r.require(len(left) == 0, "J11: nothing keeps %v from becoming a dead letter", left)
+			r.followDoomed()
+			for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && t.pending() }) {
+				r.require(t.passed, "J11: nothing keeps %v from becoming a dead letter", t)
+				t.done = true
+			}
 			j.getsNoLetter = false
 		}
 		for group, since := range j.cancels {
