@@ -93,6 +93,13 @@ func (r *rig) populateFormat7(stage string) {
 		r.b.Engine.Commit(rec)
 	})
 	r.pushTo(queue, "p", "a")
+	r.b.Engine.Locked(func() { // a real replacement would have to wait for an expiry
+		p, rec := r.b.Engine.State.PartitionNamed(state.DefaultTenant, queue, "p"), r.b.Engine.Begin()
+		at := state.Address{Partition: p.ID, Offset: p.Start}
+		key := state.AnnotationKey{Kind: state.Replacement, Queue: p.Queue.ID, At: at}
+		rec.Add(&state.AnnotationSet{JobAnnotation: state.JobAnnotation{AnnotationKey: key, Time: rec.Timestamp}})
+		r.b.Engine.Commit(rec)
+	})
 	r.b.Engine.Config.Protections = []engine.Protection{{Name: "JWT_ENABLED", On: true}}
 	r.b.recordProtections()
 	r.populateEnds("ends-" + stage)

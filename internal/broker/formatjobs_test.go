@@ -74,7 +74,8 @@ func (r *rig) populateOutcomes(queue string) {
 }
 
 func annotationsInventory(s *state.State) (lines []string) {
-	for _, kind := range []state.AnnotationKind{state.Cancellation, state.TimerCancellation, state.Progress} {
+	kinds := []state.AnnotationKind{state.Cancellation, state.TimerCancellation, state.Progress, state.Replacement}
+	for _, kind := range kinds {
 		for annotation := range s.AnnotationsFrom(state.AnnotationKey{Kind: kind}) {
 			const form = "note %s of queue %d at %d/%d timer %q group %q: %d txn %q id %v value %q"
 			lines = append(lines, fmt.Sprintf(form,
