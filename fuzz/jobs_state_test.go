@@ -286,6 +286,14 @@ func (r *jobRun) followSweep() {
 	annotations := r.h.annotations()
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
+		if j.getsNoLetter && !annotations[noteAt{state.Replacement, jobQueue, "", at}] {
+			r.followDoomed()
+			for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && t.pending() }) {
+				r.require(t.passed, "J11: nothing keeps %v from becoming a dead letter", t)
+				t.done = true
+			}
+			j.getsNoLetter = false
+		}
 		for group, since := range j.cancels {
 			tasks := r.tasks(func(t *task) bool {
 				return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name
