@@ -144,15 +144,14 @@ func (r *jobRun) replace(by *modelJob) (isRunning bool) {
 	r.scheduled = slices.DeleteFunc(r.scheduled, func(j *modelJob) bool { return j.name() == n })
 	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return r.isReplacedBy(l, n) })
 	earlier := r.unfinished(n)
-	for _, t := range r.tasks(func(t *task) bool { return t.root().name() == n && t.pending() && !t.passed }) {
-		isRunning := slices.ContainsFunc(earlier, func(other *task) bool { return other.modelJob == t.modelJob })
-		if t.expires <= r.now && t.cancelledAt() == 0 && !isRunning {
-			t.getsNoLetter = true
-		}
-	}
 	for _, t := range slices.Concat(earlier, by.follows) {
 		if t.cancels[""] == 0 && !t.removed {
 			t.cancels[""], t.isReplaced = r.now, true
+		}
+	}
+	for _, t := range r.tasks(func(t *task) bool { return t.root().name() == n && t.pending() && !t.passed }) {
+		if t.expires <= r.now && t.cancelledAt() == 0 {
+			t.getsNoLetter = true
 		}
 	}
 	return len(by.follows) > 0 || slices.ContainsFunc(earlier, r.running)
