@@ -130,6 +130,18 @@ func TestJ10_AnAckWithoutALeaseCompletesNoAttemptWhoseEntryHasExpired(t *testing
 	}
 }
 
+func TestJ10_AHistoryKeepsTheAttemptsOfAReplayThatHasWaited(t *testing.T) {
+	r := newPoolRig(t, "resultRetentionSeconds=3600")
+	r.wantStatuses("queued", version("1"))
+	r.popBy("w1", 1).ack("a=dlq:first")
+	replay := string(r.retryJob("a").Current.ID)
+	r.idleFor(56 * state.Minute)
+	r.popBy("w2", 1).ack(replay + "=dlq:second")
+	r.retryJob("a")
+	r.idleFor(56 * state.Minute)
+	assert.DeepEqual(t, r.history("a"), []string{"1 failed w2 second"})
+}
+
 func TestJ10_ARefusedAckEndsNoAttempt(t *testing.T) {
 	r := newPoolRig(t, "leaseTime=60", "maxWaitTimeSeconds=1")
 	r.wantStatuses("queued", version("1"))

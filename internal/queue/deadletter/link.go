@@ -46,16 +46,19 @@ func (svc *Service) FileTimer(rec *state.Record, p *state.Partition, f *Entry) {
 	w.Notify(end)
 }
 
-// findFirst returns the job of the chosen dead letter, and the job that it was before its first replay.
-func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, ready bool) {
+// findFirst returns the job of the chosen dead letter, the job that it was before its first replay, and any last link
+// from that.
+func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, link outcome.Entry, ready bool) {
 	own = outcome.JobAt(r.svc.state.Partitions.Get(r.chosen.Partition), r.chosen.Offset, r.out.OriginalTxn)
 	if !r.replayedBefore {
-		return own, own, true
+		return own, own, link, true
 	}
 	entries := outcome.Reader{
 		State: r.svc.state, Lookup: r.lookup, Messages: r.links, Now: r.svc.engine.Now(), Ready: true,
 	}
-	return own, entries.First(g, own), entries.Ready
+	first = entries.First(g, own)
+	link = entries.Find(g, outcome.Replayed, first, 0)
+	return own, first, link, entries.Ready
 }
 
 // isTaken reports whether another job of a job queue has the id of a first one, and is unfinished (J11).
@@ -74,15 +77,19 @@ func (r *replay) isTaken(q *state.Queue, own, first outcome.Job) (taken, ready b
 	return taken, jobs.Ready
 }
 
-// addLinks adds the links to the message that a record pushes.
-func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outcome.Job) {
+// addLinks adds the links to the message that a record pushes. It stores the previous link again, so that this lasts as
+// long as the attempts to which it leads (J10).
+func (r *replay) addLinks(rec *state.Record, g *state.Group, previous *outcome.Entry, own, first, to outcome.Job) {
+	var links []outcome.Entry
 	from := []outcome.Job{own, to}
 	if !first.Is(&own) {
 		from = append(from, first)
+		if previous.Kind != 0 {
+			links = append(links, *previous)
+		}
 	}
-	links := make([]outcome.Entry, len(from))
-	for i, job := range from {
-		links[i] = outcome.Entry{Kind: outcome.Replayed, Job: job, First: first, To: to}
+	for _, job := range from {
+		links = append(links, outcome.Entry{Kind: outcome.Replayed, Job: job, First: first, To: to})
 	}
 	w := outcome.For(r.svc.engine, rec, g)
 	w.Add(links...)

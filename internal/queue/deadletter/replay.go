@@ -296,9 +296,10 @@ func (r *replay) move() (replayStep, []byte, error) {
 	g := ownerOf(r.chosen.Queue, r.chosen.Group)
 	isFollowed := g != nil && r.item.Queue == g.Queue.Name
 	var own, first outcome.Job
+	var link outcome.Entry
 	if isFollowed {
 		var ready bool
-		own, first, ready = r.findFirst(g)
+		own, first, link, ready = r.findFirst(g)
 		if ready {
 			r.out.Duplicate, ready = r.isTaken(g.Queue, own, first)
 		}
@@ -333,7 +334,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 	at := state.Address{Partition: out.Partition, Offset: out.Offset}
 	to := outcome.Job{Home: state.JobHome(r.out.Partition), ID: out.TxnID, At: at}
 	if isFollowed {
-		r.addLinks(rec, g, own, first, to)
+		r.addLinks(rec, g, &link, own, first, to)
 	}
 	if err := r.moveRun(rec, to); err != nil {
 		return 0, nil, err
