@@ -57,6 +57,7 @@ func (r *jobRun) maintain() {
 		r.require(completed || outlived(r.retention), "P8: retention has removed %v", j)
 		r.remove(j, outcome.ByRetention, func(t *task) bool { return r.running(t) && !t.received })
 	}
+	r.followReplacements()
 	if r.reuses && r.h.Offloads {
 		r.followOffloadedIDs()
 	}

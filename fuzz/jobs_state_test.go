@@ -286,14 +286,6 @@ func (r *jobRun) followSweep() {
 	annotations := r.h.annotations()
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
-		if j.getsNoLetter && !annotations[noteAt{state.Replacement, jobQueue, "", at}] {
-			r.followDoomed()
-			for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && t.pending() }) {
-				r.require(t.passed, "J11: nothing keeps %v from becoming a dead letter", t)
-				t.done = true
-			}
-			j.getsNoLetter = false
-		}
 		for group, since := range j.cancels {
 			tasks := r.tasks(func(t *task) bool {
 				return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name
@@ -315,6 +307,22 @@ func (r *jobRun) followSweep() {
 	for _, t := range r.tasks(func(t *task) bool { return !t.pending() && !r.running(t) }) {
 		stays := annotations[noteAt{state.Progress, jobQueue, t.group.name, place{t.partition, t.offset}}]
 		r.require(!stays, "the progress of %v stays in memory", t)
+	}
+}
+
+// followReplacements checks that the note of a replaced job stays until every group has passed that, or it is removed.
+func (r *jobRun) followReplacements() {
+	annotations := r.h.annotations()
+	for _, j := range r.jobs {
+		if !j.getsNoLetter || annotations[noteAt{state.Replacement, jobQueue, "", place{j.partition, j.offset}}] {
+			continue
+		}
+		r.followDoomed()
+		for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && t.pending() }) {
+			r.require(t.passed, "J11: nothing keeps %v from becoming a dead letter", t)
+			t.done = true
+		}
+		j.getsNoLetter = false
 	}
 }
 
