@@ -179,6 +179,8 @@ func (r *reader) importEntry(rec *state.Record, x *Record) {
 	case len(r.Originals(r.queue, entry.Job)) > 0: // they have all this
 	case entry.Kind == outcome.Progress:
 		r.importProgress(rec, owner, &entry)
+	case entry.Kind == outcome.Replayed && r.isPending(owner, entry.At): // after a seek back, it leads to the history
+		r.Import(w, &entry)
 	case entry.Kind.IsEnding() && !entry.LeadsBack() && !r.lacksEnd(owner, &entry):
 	default:
 		r.Import(w, &entry)
