@@ -203,6 +203,17 @@ func TestWF7_ACancelBeforeTheFirstStepReachesTheChildren(t *testing.T) {
 	r.journal("a", "children:kids child:1:cancelled")
 }
 
+func TestWF7_ARunThatBeginsAfterItsCancelEndsWithItsLease(t *testing.T) {
+	r := newStepRig(t)
+	w := r.take("q")
+	r.runsInMemory(0)
+	r.cancel("", "a")
+	w.step("one", "1")
+	r.runsInMemory(1)
+	r.pass(state.Minute)
+	r.runsInMemory(0)
+}
+
 func TestWF7_AChildThatFailsAfterItsLifetimeIsReportedAtOnce(t *testing.T) {
 	r, child := newStepRig(t), kid("kids")
 	r.settings("kids", "delivery=parallel", "leaseTime=3600")

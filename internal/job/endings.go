@@ -139,10 +139,19 @@ func (all *endings) Cancelled(key *state.AnnotationKey) {
 	}
 }
 
-// Placed notes a child whose new message may expire.
+// Placed notes a child whose new message may expire, and a run that begins after the cancel of its job.
 func (all *endings) Placed(run *state.Run) {
 	p := all.state.Partitions.Peek(run.At.Partition)
-	if run.HasParent() && p != nil && p.ExpiresFrom(run.At.Offset) {
+	if p == nil {
+		return
+	}
+	mayEnd := run.HasParent() && p.ExpiresFrom(run.At.Offset)
+	if !mayEnd && all.state.HasCancels(p) {
+		for g := range p.Queue.ActiveGroups {
+			mayEnd = mayEnd || all.state.IsCancelled(p, g, run.At.Offset)
+		}
+	}
+	if mayEnd {
 		all.note(run.RunKey)
 	}
 }
