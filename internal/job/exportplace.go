@@ -92,8 +92,13 @@ func (r *reader) nameOfLast(owner *state.Group, end *outcome.Entry) []Record {
 	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
 		return nil
 	}
-	last := r.lastMessage(job)
-	if at, isLater := r.laterJob(owner, r.homes(job.Home, job.ID), job, last.pushed); isLater {
+	last, homes, known := r.lastMessage(job), r.homes(job.Home, job.ID), r.knownByID(job)
+	for g := range r.queue.AllGroups { // only its own group has the dead letter of a later job
+		if at, isLater := r.laterJob(g, homes, job, last.pushed); isLater && at == known {
+			owner = g
+		}
+	}
+	if at, isLater := r.laterJob(owner, homes, job, last.pushed); isLater {
 		job.At = at
 	} else if last.pushed != 0 {
 		job.At = last.At
