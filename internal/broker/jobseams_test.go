@@ -174,3 +174,16 @@ func TestJ2_ACompletedMessageStaysSoWhenItsPositionIsForgotten(t *testing.T) {
 	r.ride(Riders{Positions: []consume.Position{at}})
 	r.statesFor("g", "a=completed")
 }
+
+func TestJ1_ADeadLetterOutlastsTheDeletionOfItsGroup(t *testing.T) {
+	r := newPoolRig(t)
+	r.wantStatuses("queued", version("1"))
+	r.pop(1).ack("a=dlq")
+	r.purgeQ()
+	r.deleteGroupOfQ(state.QueueMode, true)
+	r.states("a=failed")
+	r.pop(1).want("")
+	r.states("a=failed")
+	r.retryJob("a")
+	r.states("a=waiting")
+}

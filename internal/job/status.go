@@ -166,9 +166,10 @@ func (r *reader) addEnd(v *status, p *state.Partition) {
 	if letter != nil && end.Time != outcome.Implied && !r.mayYieldToLetter(&end, max(s.pushed, g.Queue.Created)) {
 		recorded = max(end.Time, end.StoredAt) // an import stores it after the dead letters
 	}
+	isOfDeletedGroup := end.Kind == outcome.Reopened && end.End == 0
 	switch {
 	case letter == nil, end.Kind == outcome.Expired:
-	case letter.FailedAt > recorded || end.Kind == outcome.Unknown:
+	case letter.FailedAt > recorded, end.Kind == outcome.Unknown, isOfDeletedGroup && letter.FailedAt == recorded:
 		end = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
 	case end.Kind != outcome.Filed: // the group has had the message again since
 		letter = nil
