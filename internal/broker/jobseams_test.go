@@ -8,6 +8,7 @@ import (
 	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/timer"
 )
@@ -54,6 +55,22 @@ func TestJ11_AReplacedJobNeverTakesItsIDBack(t *testing.T) {
 	r.purgeQ()
 	r.must(r.b.Maintain())
 	r.states("a=") // and not cancelled
+}
+
+func TestJ11_AnExpiredVersionNeverTakesItsIDBack(t *testing.T) {
+	for _, onExpiry := range []string{"drop", "deadLetter"} {
+		r := newPoolRig(t, "resultRetentionSeconds=5", "dedupWindowSeconds=1", "onExpiry="+onExpiry)
+		r.pushJob("a", func(it *produce.PushItem) { it.Options.TTLSeconds = 1 })
+		r.pass(2 * state.Second)
+		r.wantStatuses("queued", version("2", "replace"))
+		r.pass(state.Hour)
+		r.must(r.b.Maintain())
+		r.runAll("2")
+		r.states("a=completed")
+		r.purgeQ()
+		r.must(r.b.Maintain())
+		r.states("a=") // and not expired
+	}
 }
 
 func TestJ6_ACancelEndsAScheduledJobForAGroupThatHasFinishedTheOneBefore(t *testing.T) {

@@ -17,6 +17,7 @@ func (w Writer) addNames(entries []Entry) {
 		x := &entries[i]
 		switch {
 		case x.Kind == Replayed || x.isReplaced || !slices.Contains(endings[:], x.Kind):
+		case x.Kind != Completed && w.hasReplacement(x.At):
 		case x.At == Nowhere:
 			names = append(names, Entry{Kind: Renamed, Job: x.Job, Time: x.Time})
 		default:
@@ -24,6 +25,11 @@ func (w Writer) addNames(entries []Entry) {
 		}
 	}
 	w.pushNames(names)
+}
+
+func (w Writer) hasReplacement(at state.Address) bool {
+	p := w.engine.State.Partitions.Peek(at.Partition)
+	return p != nil && w.engine.State.HasReplacement(p, at.Offset)
 }
 
 // earliestPush returns the time of a retained message if memory has it, or else a lower bound. It is 0 for any other.
