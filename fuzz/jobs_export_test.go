@@ -91,12 +91,15 @@ func (r *jobRun) verifyCopies(target *harness, g *jobGroup) error {
 // mayChangeInImport reports whether the manual leaves open what becomes of a job.
 func (r *jobRun) mayChangeInImport(original *job.Job, t *task) bool {
 	isEnding := original.State == running && t != nil && t.cancelledAt() != 0
+	isOwedNamesake := func(other *task) bool { return other != t && other.name() == t.root().name() && r.owed(other) }
 	switch {
 	case original.State == unknown:
 		return true
 	case isEnding && !original.CancelRequested: // it is replaced, and an import does not move its lease
 		return true
 	case isEnding && r.hasSuccessor(t): // it ends, so the id passes on
+		return true
+	case isEnding && slices.ContainsFunc(t.group.tasks, isOwedNamesake): // or back, after a seek or for a new group
 		return true
 	case t == nil:
 		return original.State == skipped && original.Offset == queend.NoOffset
