@@ -51,32 +51,50 @@ func (e *Engine) EnsureQueue(tenant queend.ID, name string, jobs bool, accept fu
 	if e.State.Queue(tenant, name) != nil {
 		return nil
 	}
-	if err := cmp.Or(CheckNames(name, "", ""), e.Memory.CheckGrowth(name, 1)); err != nil {
-		return err
-	}
 	rec := e.Begin()
-	ev := e.AddQueue(rec, tenant, name)
-	if jobs {
-		for _, s := range JobSettings(name) {
-			if err := ev.Set(&s); err != nil {
-				return err
-			}
-		}
+	ev, err := e.planQueue(rec, tenant, name, jobs)
+	if err == nil && accept != nil {
+		err = accept(e.preview(ev))
 	}
-	if accept != nil {
-		groups := map[string]*state.Group{}
-		for _, l := range e.newLabelsOf(ev) {
-			groups[l.Group] = &state.Group{Name: l.Group, Conflation: l.Conflation, Popped: true}
-		}
-		q := &state.Queue{QueueKey: state.QueueKey{Name: name}, Options: ev.Options, Groups: groups}
-		if err := accept(q); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	rec.Add(ev)
 	e.AddLabelGroups(rec, ev)
 	e.Commit(rec)
 	return nil
+}
+
+// PreviewJobQueue returns the name, options and groups that EnsureJobQueue would give a missing queue.
+func (e *Engine) PreviewJobQueue(tenant queend.ID, name string) (*state.Queue, error) {
+	ev, err := e.planQueue(e.Begin(), tenant, name, true)
+	if err != nil {
+		return nil, err
+	}
+	return e.preview(ev), nil
+}
+
+func (e *Engine) planQueue(rec *state.Record, tenant queend.ID, name string, jobs bool) (*state.QueueSet, error) {
+	if err := cmp.Or(CheckNames(name, "", ""), e.Memory.CheckGrowth(name, 1)); err != nil {
+		return nil, err
+	}
+	ev := e.AddQueue(rec, tenant, name)
+	if jobs {
+		for _, s := range JobSettings(name) {
+			if err := ev.Set(&s); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return ev, nil
+}
+
+func (e *Engine) preview(ev *state.QueueSet) *state.Queue {
+	groups := map[string]*state.Group{}
+	for _, l := range e.newLabelsOf(ev) {
+		groups[l.Group] = &state.Group{Name: l.Group, Conflation: l.Conflation, Popped: true}
+	}
+	return &state.Queue{QueueKey: state.QueueKey{Name: ev.Name}, Options: ev.Options, Groups: groups}
 }
 
 // splitName derives the namespace and task of an unconfigured queue from a name of the form

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"queend"
 	"queend/internal/engine"
 	"queend/internal/job/journal"
 	"queend/internal/queue/produce"
@@ -66,26 +67,30 @@ func (r *reader) prepareChildren(parent *state.Run, items []produce.PushItem) er
 	case r.State.Maintenance:
 		return engine.ErrPushMaintenance
 	}
-	counts := map[string]int{}
-	var missing []string
 	for i := range items {
-		name := items[i].Queue
-		counts[name]++
-		if counts[name] > 1 {
+		items[i].Jobs = true
+		if i > 0 && items[i-1].Queue == items[i].Queue {
 			continue
 		}
-		if q := r.State.Queue(parent.Tenant, name); q == nil && name != "" {
-			missing = append(missing, name)
-		} else if err := r.checkRuns(name, q); err != nil {
+		if err := r.checkChildQueue(parent.Tenant, items[i].Queue); err != nil {
 			return err
 		}
 	}
-	err := r.svc.engine.Memory.CheckGrowth(items[0].Queue, len(items))
-	for i := 0; i < len(missing) && err == nil; i++ {
-		err = r.svc.engine.EnsureJobQueue(parent.Tenant, missing[i])
-		err = cmp.Or(err, r.checkRuns(missing[i], r.State.Queue(parent.Tenant, missing[i])))
+	if err := r.svc.engine.Memory.CheckGrowth(items[0].Queue, len(items)); err != nil {
+		return err
 	}
-	return err
+	return r.svc.producer.EnsureJobQueues(parent.Tenant, produce.Each(items))
+}
+
+// checkChildQueue is checkRuns for a queue that is created if it is missing.
+func (r *reader) checkChildQueue(tenant queend.ID, name string) (err error) {
+	q := r.State.Queue(tenant, name)
+	if q == nil {
+		if q, err = r.svc.engine.PreviewJobQueue(tenant, name); err != nil {
+			return err
+		}
+	}
+	return r.checkRuns(name, q)
 }
 
 // pushChildren commits the children of a step with their runs and its entry, unless the reader must load first.

@@ -42,9 +42,6 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 	} else if err != nil {
 		return nil, err
 	}
-	if err := svc.ensureJobQueues(tenant, ops); err != nil {
-		return nil, err
-	}
 	c := &Call{svc: svc, tenant: tenant, producer: producer, inTransaction: inTransaction, ops: ops, results: make([]Result, len(ops))}
 	c.Bytes = c.estimate()
 	if slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }) {
@@ -54,10 +51,16 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 }
 
 // ensureJobQueues creates the job queues that schedules ask for, because a timer that fires would make an ordinary one.
-func (svc *Service) ensureJobQueues(tenant queend.ID, ops []Op) (err error) {
-	for i := 0; i < len(ops) && err == nil; i++ {
-		if op := &ops[i]; op.Jobs && !op.Cancel {
-			svc.engine.Locked(func() { err = svc.engine.EnsureJobQueue(tenant, op.Queue) })
+// It creates none if an operation has invalid options (P10). The caller holds the lock.
+func (c *Call) ensureJobQueues() (err error) {
+	for i := 0; i < len(c.ops) && err == nil; i++ {
+		if !c.ops[i].Cancel {
+			_, err = c.acceptOptions(i)
+		}
+	}
+	for i := 0; i < len(c.ops) && err == nil; i++ {
+		if op := &c.ops[i]; op.Jobs && !op.Cancel {
+			err = c.svc.engine.EnsureJobQueue(c.tenant, op.Queue)
 		}
 	}
 	return err

@@ -2,6 +2,7 @@ package timer
 
 import (
 	"cmp"
+	"slices"
 
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
@@ -66,7 +67,10 @@ func (c *Call) prepare() (err error) {
 		}
 		c.encryptAhead(s, op.Queue, encrypts)
 	}
-	return nil
+	if slices.ContainsFunc(c.ops, func(op Op) bool { return op.Jobs }) {
+		c.svc.engine.Locked(func() { err = c.ensureJobQueues() })
+	}
+	return err
 }
 
 func (c *Call) bodyOf(op *Op) (b state.TimerBody) {

@@ -118,17 +118,14 @@ func (x *transaction) plan() (done bool, err error) {
 	if x.pushes > 0 && x.svc.state.Maintenance {
 		return false, engine.Refuse(engine.CodeMaintenance, "push maintenance is on: transactions with a push are refused")
 	}
-	for it := range x.pushedItems {
-		if !it.Jobs {
-			continue
-		}
-		if err := x.svc.engine.EnsureJobQueue(x.tenant, it.Queue); err != nil {
+	reason, text := x.checkShape()
+	if reason == "" {
+		if err := x.svc.producer.EnsureJobQueues(x.tenant, x.pushedItems); err != nil {
 			return false, err
 		}
 	}
 	x.begin()
 	x.out = TxnOutcome{ID: x.svc.engine.MintID(x.rec.Timestamp), Results: make([]TxnResult, len(x.ops))}
-	reason, text := x.checkShape()
 	if reason == "" {
 		reason, text = x.planAcks()
 	}

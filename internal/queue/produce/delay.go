@@ -94,7 +94,7 @@ func (svc *Service) CheckScheduling() error {
 }
 
 // checkDelayed refuses an item that cannot become a timer. The caller holds the lock.
-func (svc *Service) checkDelayed(tenant queend.ID, it *PushItem, now int64) error {
+func (svc *Service) checkDelayed(q *state.Queue, it *PushItem, now int64) error {
 	if it.Queue == "" || strings.Contains(it.Queue, "\x00") {
 		return engine.Refuse(engine.CodeBadRequest, "a delayed item needs the name of a queue, without NUL")
 	}
@@ -108,13 +108,13 @@ func (svc *Service) checkDelayed(tenant queend.ID, it *PushItem, now int64) erro
 	if err := svc.CheckPayloadOf(subject, len(it.Payload), it.Headers); err != nil {
 		return err
 	}
-	return cmp.Or(svc.checkReplace(tenant, it), svc.CheckScheduling())
+	return cmp.Or(svc.checkReplace(q, it), svc.CheckScheduling())
 }
 
 // addDelayed plans an item that becomes a timer.
 func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *pushOutcome) {
 	if p.refused == nil {
-		p.refused = p.svc.checkDelayed(p.tenant, item.PushItem, p.rec.Timestamp)
+		p.refused = p.svc.checkDelayed(tg.queue.live, item.PushItem, p.rec.Timestamp)
 	}
 	timer := p.svc.TimerFor(item.delay(), p.rec.Timestamp)
 	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.state.Clock.DeliverAt(&timer)

@@ -118,7 +118,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		return out, true
 	}
 	if it.Replace && p.refused == nil {
-		p.refused = p.svc.checkDelayed(p.tenant, it, p.rec.Timestamp)
+		p.refused = p.svc.checkDelayed(tg.queue.live, it, p.rec.Timestamp)
 	}
 	if len(it.TxnID) > 0 {
 		if stop, ready := p.checkID(tg, &item, &out); stop || !ready {

@@ -177,7 +177,7 @@ func (s *sparePlan) clear() {
 // attempt commits the items, or says what must happen instead. The caller holds the lock.
 func (c *pushCall) attempt() pushStep {
 	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
-	c.refused = svc.ensureJobQueues(c.tenant, c.items)
+	c.refused = svc.EnsureJobQueues(c.tenant, Each(c.items))
 	if c.refused != nil {
 		return stepDone
 	}
@@ -216,19 +216,4 @@ func (c *pushCall) attempt() pushStep {
 	}
 	c.lsn = p.commit(c.drained)
 	return stepDone
-}
-
-// ensureJobQueues creates the job queues that items ask for. The caller holds the lock.
-func (svc *Service) ensureJobQueues(tenant queend.ID, items []PushItem) error {
-	for i := range items {
-		it := &items[i]
-		isKnown := i > 0 && items[i-1].Jobs && items[i-1].Queue == it.Queue
-		if !it.Jobs || isKnown {
-			continue
-		}
-		if err := svc.engine.EnsureJobQueue(tenant, it.Queue); err != nil {
-			return err
-		}
-	}
-	return nil
 }

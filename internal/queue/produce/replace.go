@@ -19,8 +19,8 @@ import (
 // partitions, so nothing would tell which is the newer.
 
 // checkReplace refuses an item that cannot replace a job. The caller holds the lock.
-func (svc *Service) checkReplace(tenant queend.ID, it *PushItem) error {
-	switch q := svc.state.Queue(tenant, it.Queue); {
+func (svc *Service) checkReplace(q *state.Queue, it *PushItem) error {
+	switch {
 	case !it.Replace:
 		return nil
 	case len(it.TxnID) == 0:

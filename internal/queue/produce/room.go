@@ -91,9 +91,7 @@ func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err err
 		svc.engine.Locked(func() {
 			now := svc.engine.Now()
 			for i := 0; i < len(part) && err == nil; i++ {
-				if _, err = svc.optionsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
-					err = svc.checkDelayed(tenant, &part[i], now)
-				}
+				err = svc.checkItem(tenant, svc.state.Queue(tenant, part[i].Queue), &part[i], now)
 			}
 		})
 		if err != nil {
@@ -101,4 +99,12 @@ func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err err
 		}
 	}
 	return nil
+}
+
+// checkItem checks the options and the delay of an item for a queue, which is nil if it is missing.
+func (svc *Service) checkItem(tenant queend.ID, q *state.Queue, it *PushItem, now int64) error {
+	if _, err := svc.optionsOfItem(tenant, it); err != nil || !it.delayed() {
+		return err
+	}
+	return svc.checkDelayed(q, it, now)
 }
