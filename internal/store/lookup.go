@@ -207,6 +207,17 @@ type wanted struct {
 	// sortKey is compared with the id ranges of runs. Only UUIDs have one.
 	sortKey    uint64
 	hasSortKey bool
+	// With wantsAll a search ends at no match, and collects them in all.
+	wantsAll bool
+	all      []Match
+}
+
+// endsAt notes a match, and reports whether it ends the search.
+func (w *wanted) endsAt(m Match) bool {
+	if w.wantsAll {
+		w.all = append(w.all, m)
+	}
+	return !w.wantsAll
 }
 
 func want(txn []byte, hash uint64, since int64) wanted {
@@ -259,8 +270,9 @@ func (l *IDLookup) inTail(p *state.Partition, w *wanted, lo, hi queend.Offset) (
 		if off < lo || off > hi || m.Found && off > m.Offset {
 			return true
 		}
-		if have := p.Tail.Message(off); have.Time >= w.since && bytes.Equal(have.TxnID, w.txn) {
-			m = Match{true, off, have.ID}
+		have := p.Tail.Message(off)
+		if x := (Match{true, off, have.ID}); have.Time >= w.since && bytes.Equal(have.TxnID, w.txn) && w.endsAt(x) {
+			m = x
 		}
 		return true
 	})

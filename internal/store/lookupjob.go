@@ -1,6 +1,9 @@
 package store
 
 import (
+	"cmp"
+	"slices"
+
 	"queend"
 	"queend/internal/state"
 	"queend/segment"
@@ -22,6 +25,15 @@ func (l *IDLookup) FindLast(p *state.Partition, txn []byte, now int64, lo, hi qu
 		}
 	}
 	return highest(lo, hi, func(lo queend.Offset) (Match, bool) { return l.Find(p, txn, state.BeforeAll, lo, hi) })
+}
+
+// FindAll returns the messages in [lo, hi] with a transaction id, in order. It reads no object.
+func (l *IDLookup) FindAll(p *state.Partition, txn []byte, lo, hi queend.Offset) (all []Match, ready bool) {
+	w := want(txn, segment.Hash(txn), state.BeforeAll)
+	w.wantsAll = true
+	_, ready = l.search(p, &w, lo, hi, nil)
+	slices.SortFunc(w.all, func(a, b Match) int { return cmp.Compare(a.Offset, b.Offset) })
+	return slices.Compact(w.all), ready
 }
 
 // highest finds the last match with a search for the first. An id is seldom repeated, but it may be very often, so a
@@ -64,21 +76,29 @@ func (l *IDLookup) DeadLetters(p *state.Partition, txn []byte) (found []*state.D
 	if internal == nil || p.DeadLetters == 0 {
 		return nil, true
 	}
-	for lo := internal.Start; lo < internal.End; {
+	add := func(m Match) (exists bool) {
+		dl := l.store.state.DeadLetters[m.ID]
+		if dl != nil && dl.Partition == p.ID {
+			found = append(found, dl)
+		}
+		return dl != nil
+	}
+	for lo := internal.Start; ; {
 		m, ready := l.Find(internal, txn, 0, lo, internal.End-1)
+		if !ready || !m.Found {
+			return nil, ready
+		}
+		if !add(m) { // an id that is replaced whenever it fails leaves many deleted ones
+			lo = p.Queue.DeadLetters.NextStored(m.Offset+1, internal.End)
+			continue
+		}
+		rest, ready := l.FindAll(internal, txn, m.Offset+1, internal.End-1)
 		if !ready {
 			return nil, false
 		}
-		if !m.Found {
-			break
+		for _, m := range rest {
+			add(m)
 		}
-		lo = m.Offset + 1
-		switch dl := l.store.state.DeadLetters[m.ID]; {
-		case dl == nil: // an id that is replaced whenever it fails leaves many deleted ones
-			lo = p.Queue.DeadLetters.NextStored(lo, internal.End)
-		case dl.Partition == p.ID:
-			found = append(found, dl)
-		}
+		return found, true
 	}
-	return found, true
 }

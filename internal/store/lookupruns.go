@@ -79,8 +79,8 @@ func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w *wanted, lo, hi 
 		}
 		end := min(ids.Len(), i+int(min(hi, r.Last)-off)+1)
 		for i = ids.Find(w.txn, i, end); i < end; i = ids.Find(w.txn, i+1, end) {
-			if ids.Time(i) >= w.since {
-				return Match{true, ids.Offset(i), ids.ID(i)}, true
+			if got := (Match{true, ids.Offset(i), ids.ID(i)}); ids.Time(i) >= w.since && w.endsAt(got) {
+				return got, true
 			}
 		}
 		off = ids.Offset(end-1) + 1
@@ -111,8 +111,9 @@ func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi que
 		w.searches += fruitlessRead
 	}
 	for _, x := range all {
-		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since {
-			return Match{true, x.Offset, x.ID}, true
+		got := Match{true, x.Offset, x.ID}
+		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since && w.endsAt(got) {
+			return got, true
 		}
 	}
 	return m, ready

@@ -115,26 +115,38 @@ func (r *Reader) Versions(p *state.Partition, id []byte) (all []Version) {
 	return all
 }
 
-// appendVersions is Versions for [from, last]. An id may have very many messages, so it narrows the range from both
-// ends: it leaves out the oldest if they are passed, and those that an earlier replacement has dealt with.
+// appendVersions is Versions for [from, last], the newest first. An id may have very many messages, so it stops at one
+// that was replaced: that push has dealt with those before it.
 func (r *Reader) appendVersions(all []Version, p *state.Partition, id []byte, from, last queend.Offset) []Version {
-	for from <= last {
+	for range 2 { // usually there is only the present version, and perhaps the one that it has replaced
 		newest, ready := r.Lookup.FindLast(p, id, r.Now, from, last)
 		if !r.Needs(ready) || !newest.Found {
-			break
+			return all
 		}
 		all, last = append(all, r.versionOf(JobAt(p, newest.Offset, id))), newest.Offset-1
-		cancel, _ := r.State.CancelOf(p, AllGroups(p.Queue), newest.Offset)
-		if from > last || cancel.Value == Replaced || r.State.HasReplacement(p, newest.Offset) {
+		if r.wasReplaced(p, newest.Offset) {
+			return all
+		}
+	}
+	older, ready := r.Lookup.FindAll(p, id, from, last)
+	if !r.Needs(ready) {
+		return all
+	}
+	for _, m := range slices.Backward(older) {
+		if r.NextPending(p, m.Offset) != m.Offset {
+			continue
+		}
+		all = append(all, r.versionOf(JobAt(p, m.Offset, id)))
+		if r.wasReplaced(p, m.Offset) {
 			break
 		}
-		oldest, ready := r.Lookup.Find(p, id, state.BeforeAll, from, last)
-		if !r.Needs(ready) || !oldest.Found {
-			break
-		}
-		from = r.NextPending(p, oldest.Offset)
 	}
 	return all
+}
+
+func (r *Reader) wasReplaced(p *state.Partition, off queend.Offset) bool {
+	cancel, _ := r.State.CancelOf(p, AllGroups(p.Queue), off)
+	return cancel.Value == Replaced || r.State.HasReplacement(p, off)
 }
 
 // NextPending returns the first message from an offset on that an active group has yet to pass, or the end.

@@ -270,7 +270,7 @@ func (x *jobAck) applyVerdict(v *verdict, job *state.JobState) AckResult {
 		target.jobs.set(v.at, x.handedBack(*job, v))
 		x.noteJobEnd(target, job, outcomeOf(v.signal, &result))
 		return result
-	case v.signal != DLQ && !state.FilesDeadLetters(o):
+	case v.signal != DLQ && !state.FilesDeadLetters(o), x.svc.state.HasReplacement(target.Partition, v.at):
 		result.Dropped = true
 	case x.file(job, v):
 		result.DLQ = true
