@@ -91,6 +91,17 @@ func TestWF5_AReplayGivesNoCopyOfARetriedDeadLetter(t *testing.T) {
 	r.lastingStates("a=running")
 }
 
+func TestWF5_ASeekGivesAJobOnceThatWasRetriedVeryOften(t *testing.T) {
+	r := newStepRig(t)
+	for range 140 {
+		r.claim("q").end("dlq", "")
+		r.retryJob("a")
+	}
+	r.claim("q").step("one", "1").end("completed", "")
+	r.seekJobs(toTheStart)
+	assert.Equal(t, len(r.popAs("", 1000).Messages), 1)
+}
+
 func TestWF5_AReplayGivesNoCopyOfAJobThatWasRetriedBeforeItsFirstStep(t *testing.T) {
 	r := newStepRig(t)
 	for range 2 {

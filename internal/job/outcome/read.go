@@ -93,7 +93,11 @@ func (r *Reader) offsets(outcomePartition *state.Partition, key []byte, from que
 			return
 		}
 		lo, hi := max(from, outcomePartition.Start), outcomePartition.End-1
-		for left := maxExamined; left > 0 && lo <= hi; left-- {
+		left := maxExamined
+		if outcomePartition.HoldsLinks() { // each replay stores the link before it again
+			left *= 2
+		}
+		for ; left > 0 && lo <= hi; left-- {
 			m, ready := r.Lookup.FindLast(outcomePartition, key, r.Now, lo, hi)
 			if !r.Needs(ready) || !m.Found || !yield(m.Offset) {
 				return
