@@ -127,6 +127,23 @@ func TestAnIDNamesItsLastJobIfAnExportHasThatFirst(t *testing.T) {
 	}
 }
 
+func TestAnIDNamesItsLastJobAmongNumberedPartitions(t *testing.T) {
+	t.Parallel()
+	lines := []string{`{"kind":"queue","queue":"q","groups":[{"name":"g","mode":"all"}],` +
+		`"options":{"delivery":"parallel","dedupWindowSeconds":0}}`}
+	const message = `{"kind":"message","queue":"q",%s,"payload":1,"done":["g"],` +
+		`"originalId":"01a2f757-198d-7a5e-8de4-527a0a68cc0%d"}`
+	const result = `{"kind":"job","queue":"q","job":{"outcome":"completed","consumerGroup":"g",%s,"value":%d}}`
+	var results []string
+	for i := range 2 {
+		place := fmt.Sprintf(`"partition":"~%d","transactionId":"a","offset":0,"time":"2026-01-01T00:00:0%dZ"`, i, 2-i)
+		lines, results = append(lines, fmt.Sprintf(message, place, i)), append(results, fmt.Sprintf(result, place, 2-i))
+	}
+	to := jobScript{newTestBroker(t)}
+	to.importLines(append(lines, results...)...)
+	assert.Equal(t, to.jobsFor("g", "a"), "a=completed:2")
+}
+
 func TestAReplayDoesNotTakeItsIDFromALaterUnfinishedJobInAnImport(t *testing.T) {
 	t.Parallel()
 	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
@@ -137,5 +154,25 @@ func TestAReplayDoesNotTakeItsIDFromALaterUnfinishedJobInAnImport(t *testing.T) 
 	to.importLines(from.do("export"))
 	for _, s := range []jobScript{from, to} {
 		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", url.Values{"payload": {"true"}}, nil)["payload"], 2.0)
+	}
+}
+
+func TestDeadLettersWithOneIDAndNoMessageAreAllListedAfterAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes dedupWindowSeconds=0")
+	from.drain("g")
+	for _, failure := range []string{"first", "second", "third", "fourth"} {
+		from.push("a", nil)
+		from.attempt("dlq", members{"error": failure})
+	}
+	from.do("queue purge q -yes")
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		var failures []string
+		for _, job := range s.call(http.MethodGet, "/jobs/q", url.Values{"state": {"failed"}}, nil)["jobs"].([]any) {
+			failures = append(failures, job.(members)["error"].(string))
+		}
+		assert.DeepEqual(t, failures, []string{"fourth", "third", "second", "first"})
 	}
 }

@@ -108,8 +108,23 @@ func (letters) status(l *lister, g *state.Group, at state.Address) (v status, be
 		return v, false
 	}
 	v = l.statusOf(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
+	if letter.Offset == queend.NoOffset && !v.DeadLetter.IsZero() && v.DeadLetter != letter.ID {
+		v = l.statusOfLetter(&v, letter)
+	}
 	// Or the outcome partition of expired jobs has it.
 	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed
+}
+
+// statusOfLetter returns the status of a dead letter without a message, given that of a newer one with its id. Both
+// have the address Nowhere, so only the letter itself tells of its job.
+func (l *lister) statusOfLetter(newer *status, letter *state.DeadLetter) status {
+	v := status{group: newer.group, subject: newer.subject, Job: Job{
+		Ref: newer.Current, Current: newer.Current, Group: newer.Group, UnknownGroup: newer.UnknownGroup,
+		Offset: queend.NoOffset, State: Failed, EndedAt: letter.FailedAt,
+	}}
+	v.ending = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
+	l.addLetter(&v, letter)
+	return v
 }
 
 // messages is a source that walks over the partitions. The function takes one step in one of them, from an offset that

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"time"
+	"unique"
 
 	"queend/client"
 	"queend/internal/cli/remote"
@@ -47,7 +48,7 @@ type messageResult struct {
 // seenID is the last message to be pushed with an id, among those that the export has had so far.
 type seenID struct {
 	pushed, offset int64 // pushed is 0 if they are not known
-	priority       uint8
+	partition      unique.Handle[string]
 	isStored       bool // this run has stored the last line with the id
 }
 

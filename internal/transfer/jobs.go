@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"unique"
 
 	"queend/client"
 	"queend/internal/job"
@@ -83,21 +84,19 @@ type jobImport struct {
 	names map[jobName]*jobOutcome // see lastWithID
 }
 
-// lastWithID returns the later of a message and the last one with its id so far. An export of 0.4.0 has the priorities
+// lastWithID returns the later of a message and the last one with its id so far. An export of 0.4.0 has the partitions
 // of a pool one after another, so the job that is stored last need not be the last. That one then gets a name (J1).
 func (m *importer) lastWithID(name jobName, msg *message, last seenID) seenID {
 	delete(m.names, name)
 	if msg.pushed == 0 || msg.Offset == nil {
 		return seenID{}
 	}
-	partition := state.JobPartition(state.PoolName(name.home), last.priority)
-	if msg.pushed >= last.pushed || msg.Partition == partition {
-		_, priority := state.BaseName(msg.Partition)
-		return seenID{pushed: msg.pushed, offset: *msg.Offset, priority: priority}
+	if partition := unique.Make(msg.Partition); msg.pushed >= last.pushed || partition == last.partition {
+		return seenID{pushed: msg.pushed, offset: *msg.Offset, partition: partition}
 	}
 	pushed := time.UnixMicro(last.pushed).UTC().Format(time.RFC3339Nano)
 	m.names[name] = &jobOutcome{
-		Outcome: "named", Partition: partition, TransactionID: name.id, Offset: new(last.offset),
+		Outcome: "named", Partition: last.partition.Value(), TransactionID: name.id, Offset: new(last.offset),
 		Time: pushed, StartedAt: pushed,
 	}
 	last.isStored = false
