@@ -77,8 +77,7 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 		var some []Record
 		began := at
 		err = r.plan(func() error {
-			some, at = nil, place{source: len(exportSteps)}
-			r.letters = map[idInPartition][]*state.DeadLetter{}
+			some, at, r.owners = nil, place{source: len(exportSteps)}, map[idInHome]idOwner{}
 			if r.queue != nil {
 				some, at = exportSteps[began.source](r, began)
 			}
@@ -303,7 +302,7 @@ func (r *reader) exportNames(at place) (records []Record, next place) {
 	end := min(from+examinedPerHold, names.End)
 	for off := from; off < end; off++ {
 		x := r.At(names, off)
-		if recordKinds[x.Kind] != "" && !x.RepeatsName() && r.Name(r.queue, x.Home, x.ID).Stored == off {
+		if recordKinds[x.Kind] != "" && !x.RepeatsName() && r.ownerOfID(x.Job).name.Stored == off {
 			name := Record{Kind: recordKinds[x.Kind], Place: r.placeOf(x.Job), Time: x.Time, Started: x.Started}
 			records = append(records, name)
 		}

@@ -30,33 +30,58 @@ func (r *reader) placeOf(job outcome.Job) Place {
 		return Place{Ref: Ref{p.Name, job.ID}, Offset: job.At.Offset}
 	}
 	place := Place{Ref: Ref{job.Home, job.ID}, Offset: queend.NoOffset}
-	if job.At != r.knownByID(job) {
+	if job.At != r.ownerOfID(job).known {
 		hash := xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %q", job.At.Partition, job.At.Offset, job.Home, job.ID))
 		place.Serial = cmp.Or(job.Serial(), 1+int64(hash%maxSerial))
 	}
 	return place
 }
 
+type idInHome struct{ home, id string }
+
+// idOwner says to which of its jobs an id belongs.
+type idOwner struct {
+	name  outcome.Entry
+	known state.Address // see knownByID
+}
+
+// ownerOfID keeps its answer for one hold of the lock. An export asks for each job with an id, and the search takes
+// longer the more there are.
+func (r *reader) ownerOfID(job outcome.Job) idOwner {
+	key := idInHome{job.Home, string(job.ID)}
+	owner, found := r.owners[key]
+	if !found {
+		owner.name = r.Name(r.queue, job.Home, job.ID)
+		owner.known = r.knownByID(job, &owner.name)
+	}
+	if owner.name.Kind != 0 && r.Ready { // without a name, the answer depends on the job
+		r.owners[key] = owner
+	}
+	return owner
+}
+
 // knownByID returns the address of the job that needs no serial, among those with the id of one. A dead letter whose
 // message is removed has only the id, so its job comes before the last to take that id.
-func (r *reader) knownByID(job outcome.Job) state.Address {
+func (r *reader) knownByID(job outcome.Job, name *outcome.Entry) state.Address {
 	var dead []state.Address
 	for _, p := range r.homes(job.Home, job.ID) {
-		for _, letter := range r.allLettersOf(p, job.ID) {
+		letters, ready := r.Lookup.DeadLetters(p, job.ID)
+		r.Needs(ready)
+		for _, letter := range letters {
 			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
 				dead = append(dead, one.At)
 			}
 		}
 	}
-	if named := r.namedBy(job); len(dead) == 0 || slices.Contains(dead, named) {
+	if named := r.namedBy(job, name); len(dead) == 0 || slices.Contains(dead, named) {
 		return named
 	}
 	return dead[len(dead)-1]
 }
 
 // namedBy returns the address to which the id of a job leads, whatever the group.
-func (r *reader) namedBy(job outcome.Job) state.Address {
-	if name := r.Name(r.queue, job.Home, job.ID); name.Kind != 0 {
+func (r *reader) namedBy(job outcome.Job, name *outcome.Entry) state.Address {
+	if name.Kind != 0 {
 		return name.At
 	}
 	if last := r.lastMessage(job); last.pushed != 0 { // format 6 has no names
@@ -88,13 +113,13 @@ func (r *reader) lastMessage(job outcome.Job) (last subject) {
 // nameOfLast returns a name for the last job to take the id of an end without a message, unless the export has one or
 // that job is known by the id alone. An import would otherwise take the latter for the last.
 func (r *reader) nameOfLast(owner *state.Group, end *outcome.Entry) []Record {
-	job := end.Job
-	if name := r.Name(r.queue, job.Home, job.ID); recordKinds[name.Kind] != "" {
+	job, id := end.Job, r.ownerOfID(end.Job)
+	if recordKinds[id.name.Kind] != "" {
 		return nil
 	}
-	last, homes, known := r.lastMessage(job), r.homes(job.Home, job.ID), r.knownByID(job)
+	last, homes := r.lastMessage(job), r.homes(job.Home, job.ID)
 	for g := range r.queue.AllGroups { // only its own group has the dead letter of a later job
-		if at, isLater := r.laterJob(g, homes, job, last.pushed); isLater && at == known {
+		if at, isLater := r.laterJob(g, homes, job, last.pushed); isLater && at == id.known {
 			owner = g
 		}
 	}

@@ -195,25 +195,9 @@ func (r *reader) timersOf(wanted outcome.Job) []state.ScheduledJob {
 
 // lettersOf returns the dead letters with an id that concern a group, the oldest first.
 func (r *reader) lettersOf(g *state.Group, p *state.Partition, txn []byte) []*state.DeadLetter {
-	return slices.DeleteFunc(r.allLettersOf(p, txn), func(l *state.DeadLetter) bool { return !concerns(l, g) })
-}
-
-// allLettersOf is lettersOf for all groups.
-func (r *reader) allLettersOf(p *state.Partition, txn []byte) []*state.DeadLetter {
-	key := idInPartition{p.ID, string(txn)}
-	if letters, known := r.letters[key]; known {
-		return slices.Clone(letters)
-	}
 	letters, ready := r.Lookup.DeadLetters(p, txn)
-	if r.Needs(ready) && r.letters != nil {
-		r.letters[key] = slices.Clone(letters)
-	}
-	return letters
-}
-
-type idInPartition struct {
-	partition queend.PartitionID
-	id        string
+	r.Needs(ready)
+	return slices.DeleteFunc(letters, func(l *state.DeadLetter) bool { return !concerns(l, g) })
 }
 
 // concerns reports whether a dead letter is that of a group or of a timer.

@@ -30,8 +30,7 @@ type reader struct {
 	payloads bool // the caller wants them
 	searched int  // partitions, for jobs whose own was not named
 
-	// An export asks for the dead letters of an id once for each of its jobs, so it keeps them for a round.
-	letters map[idInPartition][]*state.DeadLetter
+	owners map[idInHome]idOwner // see ownerOfID
 
 	// What load must do besides reading.
 	unhashed  map[string][]string // by id, the keys of its timers without a hash; nil until they are read
