@@ -281,6 +281,9 @@ func (m *jobModel) answers(g *jobGroup, n jobName) []answer {
 	}
 	var next []answer
 	timers := withName(m.scheduled, n)
+	if open := those(timers, func(j *modelJob) bool { return j.cancels[g.name] == 0 }); len(open) > 0 {
+		timers = open
+	}
 	for _, j := range timers {
 		switch isEarlier := func(other *modelJob) bool { return max(other.due, other.waitsBy) < j.due }; {
 		case slices.ContainsFunc(timers, isEarlier):

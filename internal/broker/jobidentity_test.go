@@ -151,6 +151,21 @@ func TestJ11_EachFiringOfATimerThatFollowsIsAJob(t *testing.T) {
 	r.runAll("2")
 }
 
+func TestJ1_ACancelledTimerDoesNotHideALaterOneWithItsID(t *testing.T) {
+	r := newPoolRig(t)
+	r.pop(1).want("")
+	schedule := func(key string, delay int64) {
+		op := timer.Op{Queue: "q", Key: key, TxnID: []byte("a"), Payload: []byte("1"), Delay: delay}
+		_, err := r.b.Timers.Apply(t.Context(), state.DefaultTenant, nil, []timer.Op{op})
+		r.must(err)
+	}
+	schedule("first", state.Hour)
+	r.cancel(state.QueueMode, "a")
+	r.states("a=cancelled")
+	schedule("second", state.Day)
+	r.states("a=scheduled")
+}
+
 func TestJ11_ADeadLetterIsNotReplayedBesideAnotherJobWithItsID(t *testing.T) {
 	r := newPoolRig(t, "dedupWindowSeconds=1")
 	r.wantStatuses("queued", version("1"))

@@ -72,7 +72,7 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 		return v
 	}
 	if timers := r.timersOf(wanted); len(timers) > 0 {
-		return r.statusOfTimer(g, &timers[0])
+		return r.statusOfNextTimer(g, timers)
 	}
 	if v.State == continued { // and its timer has been removed without a record
 		v.State = Done
@@ -81,6 +81,16 @@ func (r *reader) find(g *state.Group, ref *Ref) (v status) {
 		return status{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
 	}
 	return v
+}
+
+// statusOfNextTimer passes over the timers that are cancelled for a group, unless all are.
+func (r *reader) statusOfNextTimer(g *state.Group, timers []state.ScheduledJob) status {
+	for i := range timers {
+		if v := r.statusOfTimer(g, &timers[i]); v.State != Cancelled {
+			return v
+		}
+	}
+	return r.statusOfTimer(g, &timers[0])
 }
 
 // needsBucket reports whether an offloaded message could be the job with an id. A finished one yields to a timer.
