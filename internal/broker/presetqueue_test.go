@@ -3,6 +3,7 @@ package broker
 import (
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
 	"gotest.tools/v3/assert"
 
 	"queend/internal/queue/consume"
@@ -81,4 +82,14 @@ func TestP10_AnInvalidTimerWithThePresetCreatesNoQueue(t *testing.T) {
 			r.wantNoQueues("one", "two")
 		})
 	}
+}
+
+func TestP10_ACompressedTimerCreatesTheQueueForAPushOfItsTransaction(t *testing.T) {
+	r, item := newRig(t), version("1", "replace")
+	payload := zstd.EncodeTo(nil, []byte("2"))
+	op := timer.Op{Queue: "q", Key: "k", TxnID: []byte("b"), Payload: payload, Zstd: true, Jobs: true}
+	ops, riders := []consume.TxnOp{{Push: &item}}, Riders{Timers: []timer.Op{op}}
+	out, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, ops, nil, riders)
+	r.must(err)
+	assert.Assert(t, out.Success, out.Error)
 }

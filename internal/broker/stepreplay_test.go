@@ -93,7 +93,7 @@ func TestWF5_AReplayGivesNoCopyOfARetriedDeadLetter(t *testing.T) {
 
 func TestWF5_ASeekGivesAJobOnceThatWasRetriedVeryOften(t *testing.T) {
 	r := newStepRig(t)
-	for range 140 {
+	for range 250 {
 		r.claim("q").end("dlq", "")
 		r.retryJob("a")
 	}

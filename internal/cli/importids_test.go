@@ -168,11 +168,23 @@ func TestDeadLettersWithOneIDAndNoMessageAreAllListedAfterAnImport(t *testing.T)
 	}
 	from.do("queue purge q -yes")
 	to.importLines(from.do("export"))
-	for _, s := range []jobScript{from, to} {
-		var failures []string
+	failures := func(s jobScript) (all []string) {
 		for _, job := range s.call(http.MethodGet, "/jobs/q", url.Values{"state": {"failed"}}, nil)["jobs"].([]any) {
-			failures = append(failures, job.(members)["error"].(string))
+			all = append(all, job.(members)["error"].(string))
 		}
-		assert.DeepEqual(t, failures, []string{"fourth", "third", "second", "first"})
+		return all
 	}
+	for _, s := range []jobScript{from, to} {
+		assert.DeepEqual(t, failures(s), []string{"fourth", "third", "second", "first"})
+		s.retry("a")
+		assert.DeepEqual(t, failures(s), []string{"third", "second", "first"})
+	}
+}
+
+func TestAnImportTakesAMessageFromBefore1970(t *testing.T) {
+	t.Parallel()
+	to := jobScript{newTestBroker(t)}
+	to.importLines(`{"kind":"message","queue":"q","partition":"Default","transactionId":"a","offset":0,` +
+		`"time":"0001-01-01T00:00:00Z","payload":1}`)
+	assert.Equal(t, to.jobsFor("g", "a"), "a=waiting")
 }

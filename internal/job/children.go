@@ -79,7 +79,7 @@ func (r *reader) prepareChildren(parent *state.Run, items []produce.PushItem) er
 	if err := r.svc.engine.Memory.CheckGrowth(items[0].Queue, len(items)); err != nil {
 		return err
 	}
-	return r.svc.producer.EnsureJobQueues(parent.Tenant, produce.Each(items))
+	return r.svc.producer.EnsureJobQueues(parent.Tenant, items)
 }
 
 // checkChildQueue is checkRuns for a queue that is created if it is missing.

@@ -107,19 +107,20 @@ func (letters) status(l *lister, g *state.Group, at state.Address) (v status, be
 	if !l.Needs(ready) || p == nil {
 		return v, false
 	}
-	v = l.statusOf(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
-	if letter.Offset == queend.NoOffset && !v.DeadLetter.IsZero() && v.DeadLetter != letter.ID {
-		v = l.statusOfLetter(&v, letter)
+	s := l.subjectOf(outcome.JobAt(p, letter.Offset, txn))
+	v = l.statusOf(g, s)
+	if s.At == outcome.Nowhere && v.DeadLetter != letter.ID {
+		v = l.statusOfLetter(g, s, letter)
 	}
 	// Or the outcome partition of expired jobs has it.
 	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed
 }
 
-// statusOfLetter returns the status of a dead letter without a message, given that of a newer one with its id. Both
-// have the address Nowhere, so only the letter itself tells of its job.
-func (l *lister) statusOfLetter(newer *status, letter *state.DeadLetter) status {
-	v := status{group: newer.group, subject: newer.subject, Job: Job{
-		Ref: newer.Current, Current: newer.Current, Group: newer.Group, UnknownGroup: newer.UnknownGroup,
+// statusOfLetter returns the status of a dead letter without a message, if a later job with its id has the address
+// Nowhere too. Only the letter itself then tells of its job.
+func (l *lister) statusOfLetter(g *state.Group, s subject, letter *state.DeadLetter) status {
+	v := status{group: g, subject: s, Job: Job{
+		Ref: Ref{s.Home, s.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name, UnknownGroup: isUnknown(g),
 		Offset: queend.NoOffset, State: Failed, EndedAt: letter.FailedAt,
 	}}
 	v.ending = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}

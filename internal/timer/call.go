@@ -44,25 +44,33 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 	}
 	c := &Call{svc: svc, tenant: tenant, producer: producer, inTransaction: inTransaction, ops: ops, results: make([]Result, len(ops))}
 	c.Bytes = c.estimate()
-	if slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }) {
-		return c, nil // Load decompresses, once the write budget covers that memory
+	switch isCompressed := slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }); {
+	case !isCompressed:
+		return c, c.prepare()
+	case inTransaction: // its pushes are planned before Load, and may need the queues
+		return c, c.ensureJobQueues()
 	}
-	return c, c.prepare()
+	return c, nil // Load decompresses, once the write budget covers that memory
 }
 
 // ensureJobQueues creates the job queues that schedules ask for, because a timer that fires would make an ordinary one.
-// It creates none if an operation has invalid options (P10). The caller holds the lock.
+// It creates none if an operation has invalid options (P10).
 func (c *Call) ensureJobQueues() (err error) {
-	for i := 0; i < len(c.ops) && err == nil; i++ {
-		if !c.ops[i].Cancel {
-			_, err = c.acceptOptions(i)
-		}
+	if !slices.ContainsFunc(c.ops, func(op Op) bool { return op.Jobs }) {
+		return nil
 	}
-	for i := 0; i < len(c.ops) && err == nil; i++ {
-		if op := &c.ops[i]; op.Jobs && !op.Cancel {
-			err = c.svc.engine.EnsureJobQueue(c.tenant, op.Queue)
+	c.svc.engine.Locked(func() {
+		for i := 0; i < len(c.ops) && err == nil; i++ {
+			if !c.ops[i].Cancel {
+				_, err = c.acceptOptions(i)
+			}
 		}
-	}
+		for i := 0; i < len(c.ops) && err == nil; i++ {
+			if op := &c.ops[i]; op.Jobs && !op.Cancel {
+				err = c.svc.engine.EnsureJobQueue(c.tenant, op.Queue)
+			}
+		}
+	})
 	return err
 }
 

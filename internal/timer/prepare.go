@@ -2,7 +2,6 @@ package timer
 
 import (
 	"cmp"
-	"slices"
 
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
@@ -67,10 +66,7 @@ func (c *Call) prepare() (err error) {
 		}
 		c.encryptAhead(s, op.Queue, encrypts)
 	}
-	if slices.ContainsFunc(c.ops, func(op Op) bool { return op.Jobs }) {
-		c.svc.engine.Locked(func() { err = c.ensureJobQueues() })
-	}
-	return err
+	return c.ensureJobQueues()
 }
 
 func (c *Call) bodyOf(op *Op) (b state.TimerBody) {

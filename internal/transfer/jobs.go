@@ -88,7 +88,7 @@ type jobImport struct {
 // of a pool one after another, so the job that is stored last need not be the last. That one then gets a name (J1).
 func (m *importer) lastWithID(name jobName, msg *message, last seenID) seenID {
 	delete(m.names, name)
-	if msg.pushed == 0 || msg.Offset == nil {
+	if msg.pushed <= 0 || msg.Offset == nil {
 		return seenID{}
 	}
 	if partition := unique.Make(msg.Partition); msg.pushed >= last.pushed || partition == last.partition {

@@ -82,8 +82,8 @@ func (r *Reader) At(outcomePartition *state.Partition, off queend.Offset) Entry 
 	return entry
 }
 
-// maxExamined bounds the entries with one key that a search reads. A block has at most 64 ranges unless a group has
-// had its messages again.
+// maxExamined bounds the entries with one key that a search reads, or the replays if they are links. A block has at
+// most 64 ranges unless a group has had its messages again.
 const maxExamined = 256
 
 // offsets yields the offsets of the entries with a key from an offset on, the newest first. The partition may be nil.

@@ -120,7 +120,7 @@ func (x *transaction) plan() (done bool, err error) {
 	}
 	reason, text := x.checkShape()
 	if reason == "" {
-		if err := x.svc.producer.EnsureJobQueues(x.tenant, x.pushedItems); err != nil {
+		if err := x.ensureJobQueues(); err != nil {
 			return false, err
 		}
 	}
@@ -161,6 +161,19 @@ func (x *transaction) plan() (done bool, err error) {
 	p.CountDelayed()
 	x.noteTraffic(p)
 	return true, nil
+}
+
+// ensureJobQueues copies the pushed items only if a queue is missing.
+func (x *transaction) ensureJobQueues() error {
+	lacksQueue := func(op TxnOp) bool { return op.Push != nil && x.svc.producer.LacksJobQueue(x.tenant, op.Push) }
+	if !slices.ContainsFunc(x.ops, lacksQueue) {
+		return nil
+	}
+	var items []produce.PushItem
+	for it := range x.pushedItems {
+		items = append(items, *it)
+	}
+	return x.svc.producer.EnsureJobQueues(x.tenant, items)
 }
 
 // fillRecord adds the events of the acks, the pushes of p and the riders to the record.

@@ -61,18 +61,13 @@ func (svc *Service) encryptItems(job engine.TaskKind, tenant queend.ID, items []
 	if !svc.engine.Keys.HasKey {
 		return nil
 	}
-	return svc.EncryptAhead(job, tenant, Each(items))
-}
-
-// Each yields a pointer to each item.
-func Each(items []PushItem) iter.Seq[*PushItem] {
-	return func(yield func(*PushItem) bool) {
+	return svc.EncryptAhead(job, tenant, func(yield func(*PushItem) bool) {
 		for i := range items {
 			if !yield(&items[i]) {
 				return
 			}
 		}
-	}
+	})
 }
 
 // Protect returns a payload as it is stored, encrypted if its queue requires that (R100). envelope

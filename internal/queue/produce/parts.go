@@ -143,7 +143,7 @@ func (it *PushItem) partKey(i int, parallel *state.Options) partKey {
 
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
 	var err error
-	svc.engine.Locked(func() { err = svc.EnsureJobQueues(tenant, Each(items)) }) // their options decide the parts
+	svc.engine.Locked(func() { err = svc.EnsureJobQueues(tenant, items) }) // their options decide the parts
 	if err != nil {
 		return nil, err
 	}

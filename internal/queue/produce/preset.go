@@ -2,7 +2,6 @@ package produce
 
 import (
 	"cmp"
-	"iter"
 
 	"queend"
 	"queend/internal/state"
@@ -10,38 +9,36 @@ import (
 
 // EnsureJobQueues creates the job queues that items ask for, unless any item is invalid (P10). The caller holds the
 // lock and has not begun a record.
-func (svc *Service) EnsureJobQueues(tenant queend.ID, items iter.Seq[*PushItem]) error {
-	var last *PushItem
-	for it := range items {
-		isKnown := last != nil && last.Queue == it.Queue
-		if !it.Jobs || isKnown {
-			continue
-		}
-		last = it
-		if svc.state.Queue(tenant, it.Queue) == nil {
+func (svc *Service) EnsureJobQueues(tenant queend.ID, items []PushItem) error {
+	for i := range items {
+		isKnown := i > 0 && items[i-1].Jobs && items[i-1].Queue == items[i].Queue
+		if !isKnown && svc.LacksJobQueue(tenant, &items[i]) {
 			return svc.createJobQueues(tenant, items)
 		}
 	}
 	return nil
 }
 
-func (svc *Service) createJobQueues(tenant queend.ID, items iter.Seq[*PushItem]) (err error) {
+// LacksJobQueue reports whether an item asks for a job queue that does not exist. The caller holds the lock.
+func (svc *Service) LacksJobQueue(tenant queend.ID, it *PushItem) bool {
+	return it.Jobs && svc.state.Queue(tenant, it.Queue) == nil
+}
+
+func (svc *Service) createJobQueues(tenant queend.ID, items []PushItem) (err error) {
 	var names []string
 	previews := map[string]*state.Queue{}
-	for it := range items {
-		if it.Jobs && previews[it.Queue] == nil && svc.state.Queue(tenant, it.Queue) == nil {
-			names = append(names, it.Queue)
-			if previews[it.Queue], err = svc.engine.PreviewJobQueue(tenant, it.Queue); err != nil {
+	for i := range items {
+		if name := items[i].Queue; previews[name] == nil && svc.LacksJobQueue(tenant, &items[i]) {
+			names = append(names, name)
+			if previews[name], err = svc.engine.PreviewJobQueue(tenant, name); err != nil {
 				return err
 			}
 		}
 	}
 	now := svc.engine.Now()
-	for it := range items {
-		q := cmp.Or(previews[it.Queue], svc.state.Queue(tenant, it.Queue))
-		if err := svc.checkItem(tenant, q, it, now); err != nil {
-			return err
-		}
+	for i := 0; i < len(items) && err == nil; i++ {
+		it := &items[i]
+		err = svc.checkItem(tenant, cmp.Or(previews[it.Queue], svc.state.Queue(tenant, it.Queue)), it, now)
 	}
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = svc.engine.EnsureJobQueue(tenant, names[i])

@@ -177,7 +177,7 @@ func (s *sparePlan) clear() {
 // attempt commits the items, or says what must happen instead. The caller holds the lock.
 func (c *pushCall) attempt() pushStep {
 	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
-	c.refused = svc.EnsureJobQueues(c.tenant, Each(c.items))
+	c.refused = svc.EnsureJobQueues(c.tenant, c.items)
 	if c.refused != nil {
 		return stepDone
 	}
