@@ -45,7 +45,7 @@ func (m *jobModel) factsOf(t *task) facts {
 	f := facts{
 		archive: *m.archive, partition: t.partition, offset: t.offset, pushed: t.pushed, registered: t.group.registered,
 		cancelledAt: t.cancelledAt(), removed: t.removed, hasExpired: t.expires <= m.now,
-		oldUntil: m.now - retentionOf(m.keepResults), mayGoOn: !t.mustStop(),
+		oldUntil: m.now - retentionOf(m.keepResults), mayGoOn: !t.mustStop(), isReplaced: t.isReplaced,
 	}
 	for _, l := range m.letters {
 		if l.life == t.life {

@@ -86,10 +86,11 @@ func TestAnImportKeepsEveryJob(t *testing.T) {
 // With these seeds, an import once hid a replay behind another dead letter of its message (1, 98), lost the id of a
 // waiting replay, and made a failure of an expired job that only its dead letter was left of (11). In 1044, a
 // replay has a removed first message whose id another removed job has taken. In 2287, it is pending again.
-// In 2618, an earlier job took the id from a dead letter.
+// In 2618, an earlier job took the id from a dead letter. In 2858, a cancelled timer hid another with its id.
+// In 4300, an id passes over a replaced version to the job before that.
 func TestAnImportKeepsReplaysAndDeadLetters(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{1, 11, 98, 1044, 2287, 2618} {
+	for _, seed := range []uint64{1, 11, 98, 1044, 2287, 2618, 2858, 4300} {
 		r := &jobRun{exports: true}
 		r.reuses = true
 		if err := r.run(seed, 75, true, erases(seed), func(*jobModel) {}); err != nil {

@@ -80,6 +80,7 @@ type facts struct {
 	oldUntil    int64 // the retention of the ends until then is over
 	cancelledAt int64
 	mayGoOn     bool        // in spite of that cancel, which is that of a replacement
+	isReplaced  bool        // so it has no name, which could hide an earlier job
 	lease       queend.ID   // that holds it
 	stages      []job.State // if it is pending
 	filedAs     job.State   // if it has a dead letter
@@ -257,7 +258,7 @@ func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
 	}
 	h := holders[last]
 	all = append(all, those(h.answers(), answer.isOver)...)
-	if !h.mayBeForgotten() {
+	if !h.mayBeForgotten() && !h.facts().isReplaced {
 		return all
 	}
 	earlier := those(holders, func(other holder) bool {
