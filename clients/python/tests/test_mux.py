@@ -383,6 +383,7 @@ def test_an_interrupt_of_a_loop_that_sends_pushes_is_raised_and_holds_up_no_late
     queue = queend.AsyncClient(relay.url).queue("q")
     with contextlib.closing(asyncio.new_event_loop()) as loop:
         relay.warm(lambda: loop.run_until_complete(queue.push(0)))
+        until(lambda: not queue._session.pusher.get()._waiting)  # or a thread, which gets no signal, sends the next
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
             patch.setattr("queend._http.Connections.way", lambda *_: signal.default_int_handler(signal.SIGINT, None))
             loop.run_until_complete(queue.push(1))
