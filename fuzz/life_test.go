@@ -267,7 +267,11 @@ func named(holders []holder, timers []answer, isJobQueue bool) (all []answer) {
 		mayShow := h.tookAt <= h.facts().horizon || endsUnnoticed
 		return other != h && mayShow
 	})
-	return append(all, named(earlier, nil, isJobQueue)...)
+	others := named(earlier, nil, isJobQueue)
+	if !h.mayBeForgotten() { // the id may pass over a replaced version only to a job that is known
+		others = those(others, func(a answer) bool { return a.state != unknown })
+	}
+	return append(all, others...)
 }
 
 // mayBeForgotten reports whether the retention of a job is over, so that at most its dead letter is left.

@@ -36,6 +36,10 @@ func (w webhook) answer(status int, headers ...string) {
 	w.status <- status
 }
 
+// isGood reports whether it is the message of overtake. The endpoint answers that by itself, because on a busy machine
+// a request may time out and come again.
+func (w webhook) isGood() bool { return w.Header.Get("X-Queen-Transaction-Id") == "good" }
+
 // forwarding is a process of queend forward for the group g, and an endpoint.
 type forwarding struct {
 	*env
@@ -53,6 +57,9 @@ func (e *env) newForwarding() *forwarding {
 			return
 		}
 		hook := webhook{r, string(body), make(chan int, 1), w.Header()}
+		if hook.isGood() {
+			hook.answer(200)
+		}
 		f.requests <- hook
 		select {
 		case status := <-hook.status:
@@ -108,10 +115,9 @@ func (f *forwarding) overtake(q string) {
 	f.Helper()
 	f.push(q, "other", "good")
 	hook := f.next("")
-	for hook.Header.Get("X-Queen-Transaction-Id") != "good" {
+	for !hook.isGood() {
 		hook = f.next("")
 	}
-	hook.answer(200)
 }
 
 func (f *forwarding) terminate() {
