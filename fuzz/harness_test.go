@@ -227,6 +227,7 @@ func (h *harness) reopen(o restartOp) error {
 	}
 	defer cancel()
 	if err := h.b.Close(over); err != nil {
+		h.b = nil // or close would close it again, and its panic would hide the error
 		return fmt.Errorf("close: %w", err)
 	}
 	h.wall.Add(-o.Back)
