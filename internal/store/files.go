@@ -8,6 +8,9 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"queend"
 	"queend/index"
@@ -23,6 +26,8 @@ type segmentFiles struct {
 	dir   *datadir.Dir
 	limit int
 	log   *slog.Logger
+
+	readFailures rate.Sometimes // see cachedFile
 
 	opening sync.Mutex // guards this block; never taken under the state lock
 	ended   bool       // no further file may be opened; see Store.EndJobs
@@ -57,7 +62,7 @@ func newSegmentFiles(dir *datadir.Dir, log *slog.Logger) *segmentFiles {
 	}
 	return &segmentFiles{
 		dir: dir, log: log, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{}, damagedFiles: map[queend.FileID]bool{},
-		objectFiles: map[queend.FileID]bool{},
+		objectFiles: map[queend.FileID]bool{}, readFailures: rate.Sometimes{Interval: time.Minute},
 	}
 }
 

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"errors"
 	"io"
+	"os"
 	"sync"
 
 	"queend"
@@ -68,13 +70,22 @@ func (s *SequentialReaders) open(id queend.FileID) (*segment.Reader, error) {
 	return f.r.Through(buffer), nil
 }
 
-// cachedFile reads a segment file without keeping it open.
+// cachedFile reads a segment file without keeping it open. It logs the errors of the system, because nobody else learns
+// of one that fails a window but not the exact read.
 type cachedFile struct {
 	files *segmentFiles
 	id    queend.FileID
 }
 
 func (c cachedFile) ReadAt(b []byte, at int64) (int, error) {
+	n, err := c.readAt(b, at)
+	if failed, is := errors.AsType[*os.PathError](err); is {
+		c.files.readFailures.Do(func() { c.files.log.Warn("storage: reading a segment file failed", "error", failed) })
+	}
+	return n, err
+}
+
+func (c cachedFile) readAt(b []byte, at int64) (int, error) {
 	f, err := c.files.acquire(c.id)
 	if err != nil {
 		return 0, err
@@ -117,7 +128,7 @@ func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 		if w.bytes == nil {
 			w.bytes = readWindows.Get().(*[readAheadBytes]byte)[:]
 		}
-		n, _ := r.file.ReadAt(w.bytes[:readAheadBytes], at) //nolint:errcheck // an exact read reports it
+		n, _ := r.file.ReadAt(w.bytes[:readAheadBytes], at) //nolint:errcheck // cachedFile logs it
 		w.at, w.bytes = at, w.bytes[:n]
 		if n < len(b) { // a bad sector in the window must fail only the runs that lie in it
 			return r.file.ReadAt(b, at)
