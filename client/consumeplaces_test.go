@@ -187,19 +187,20 @@ func TestAnIdleQueueKeepsNoPlace(t *testing.T) {
 
 func TestBusyQueuesTakeTurns(t *testing.T) {
 	r := newRig(t)
-	r.pushTo("bulk", 500)
-	r.pushTo("small", 5)
+	const small = 50 // so many that the other queue begins meanwhile, even on a busy machine
+	r.pushTo("bulk", 20*small)
+	r.pushTo("small", small)
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	handled := map[string]int{}
 	r.ok(r.direct.Consume(ctx, ConsumeOptions{Queues: []string{"bulk", "small"}}, func(_ context.Context, m Message) error {
 		handled[m.Queue]++
-		if handled["small"] == 5 {
+		if handled["small"] == small {
 			stop()
 		}
 		return nil
 	}))
-	if handled["small"] != 5 || handled["bulk"] == 0 || handled["bulk"] > 50 {
+	if handled["small"] != small || handled["bulk"] == 0 || handled["bulk"] > 10*small {
 		t.Errorf("handled %v", handled)
 	}
 }

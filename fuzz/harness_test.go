@@ -226,8 +226,9 @@ func (h *harness) reopen(o restartOp) error {
 		cancel()
 	}
 	defer cancel()
-	if err := h.b.Close(over); err != nil {
-		h.b = nil // or close would close it again, and its panic would hide the error
+	err := h.b.Close(over)
+	h.b = nil // or close would close it again after an error, and its panic would hide that
+	if err != nil {
 		return fmt.Errorf("close: %w", err)
 	}
 	h.wall.Add(-o.Back)

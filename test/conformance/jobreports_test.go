@@ -34,7 +34,7 @@ func TestJ14_TheStatisticsOfAJobQueueAreByName(t *testing.T) {
 	e.job(q, "a", "payload=true").is("name", "mail")
 	s := e.get("/api/v1/jobs/"+seg(q)+"?statistics=true").obj(http.StatusOK).at("statistics").is("partial", false)
 	s.at("all").is("completed", 1, "failed", 1, "failedAttempts", 1).hasKeys("runSeconds points")
-	localOnly(t, "the statistics read no object, which has the name and the time of the push")
+	localOnly(t, "the name and the time of the push are in the object, which the statistics do not read")
 	s.at("all").hasKeys("waitSeconds")
 	s.at("names", 0).is("name", "mail", "completed", 0, "failed", 1)
 	s.at("names", 1).is("completed", 1).lacks("name")
