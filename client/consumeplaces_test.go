@@ -200,7 +200,7 @@ func TestBusyQueuesTakeTurns(t *testing.T) {
 		}
 		return nil
 	}))
-	if handled["small"] != small || handled["bulk"] == 0 || handled["bulk"] > 10*small {
+	if handled["small"] != small || handled["bulk"] == 0 || handled["bulk"] > 4*small {
 		t.Errorf("handled %v", handled)
 	}
 }

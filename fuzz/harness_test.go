@@ -227,7 +227,7 @@ func (h *harness) reopen(o restartOp) error {
 	}
 	defer cancel()
 	err := h.b.Close(over)
-	h.b = nil // or close would close it again after an error, and its panic would hide that
+	h.b = nil // a second close would panic, and hide an error here or in open
 	if err != nil {
 		return fmt.Errorf("close: %w", err)
 	}

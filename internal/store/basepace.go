@@ -18,17 +18,18 @@ const baseRestsFor = state.Hour
 func (cp *Checkpointer) resting(to BackupSink, urgent func() bool) BackupSink {
 	late := cp.store.After(baseRestsFor)
 	hurry := func() bool { return urgent() || cp.engine.Disk.IsTight() || late() }
-	return restingSink{to, cp.store.NewPacer(engine.TaskBackupBase, Share, hurry)}
+	return restingSink{to, cp.store.NewPacer(engine.TaskBackupBase, Share, hurry), cp.store.Files}
 }
 
 type restingSink struct {
 	BackupSink
 	pacer *Pacer
+	files *segmentFiles
 }
 
 // Add passes on r, which must be an io.ReaderAt, behind a read-ahead buffer. That is not safe for concurrent use.
 func (s restingSink) Add(name string, size int64, r io.Reader) error {
-	file := restingFile{&readAhead{file: r.(io.ReaderAt)}, s.pacer}
+	file := restingFile{s.files.readAhead(r.(io.ReaderAt)), s.pacer}
 	return s.BackupSink.Add(name, size, io.NewSectionReader(file, 0, size))
 }
 

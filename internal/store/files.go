@@ -27,7 +27,7 @@ type segmentFiles struct {
 	limit int
 	log   *slog.Logger
 
-	readFailures rate.Sometimes // see cachedFile
+	readFailures rate.Sometimes // see segmentFiles.readAhead
 
 	opening sync.Mutex // guards this block; never taken under the state lock
 	ended   bool       // no further file may be opened; see Store.EndJobs

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"io"
-	"os"
 	"sync"
 
 	"queend"
@@ -65,27 +64,18 @@ func (s *SequentialReaders) open(id queend.FileID) (*segment.Reader, error) {
 		return nil, err
 	}
 	defer s.files.release(f)
-	buffer := &readAhead{file: cachedFile{s.files, id}}
+	buffer := s.files.readAhead(cachedFile{s.files, id})
 	s.buffers = append(s.buffers, buffer)
 	return f.r.Through(buffer), nil
 }
 
-// cachedFile reads a segment file without keeping it open. It logs the errors of the system, because nobody else learns
-// of one that fails a window but not the exact read.
+// cachedFile reads a segment file without keeping it open.
 type cachedFile struct {
 	files *segmentFiles
 	id    queend.FileID
 }
 
 func (c cachedFile) ReadAt(b []byte, at int64) (int, error) {
-	n, err := c.readAt(b, at)
-	if failed, is := errors.AsType[*os.PathError](err); is {
-		c.files.readFailures.Do(func() { c.files.log.Warn("storage: reading a segment file failed", "error", failed) })
-	}
-	return n, err
-}
-
-func (c cachedFile) readAt(b []byte, at int64) (int, error) {
 	f, err := c.files.acquire(c.id)
 	if err != nil {
 		return 0, err
@@ -98,6 +88,14 @@ func (c cachedFile) readAt(b []byte, at int64) (int, error) {
 type readAhead struct {
 	file        io.ReaderAt
 	last, other readWindow
+	failed      func(error) // gets the error of a window if the caller's own bytes could be read
+}
+
+// readAhead returns a buffer that logs such errors, at most once a minute for all files.
+func (s *segmentFiles) readAhead(file io.ReaderAt) *readAhead {
+	return &readAhead{file: file, failed: func(err error) {
+		s.readFailures.Do(func() { s.log.Warn("storage: reading ahead in a file failed", "error", err) })
+	}}
 }
 
 type readWindow struct {
@@ -128,11 +126,22 @@ func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 		if w.bytes == nil {
 			w.bytes = readWindows.Get().(*[readAheadBytes]byte)[:]
 		}
-		n, _ := r.file.ReadAt(w.bytes[:readAheadBytes], at) //nolint:errcheck // cachedFile logs it
-		w.at, w.bytes = at, w.bytes[:n]
-		if n < len(b) { // a bad sector in the window must fail only the runs that lie in it
-			return r.file.ReadAt(b, at)
-		}
+		return r.fill(w, b, at)
 	}
 	return copy(b, w.bytes[at-w.at:]), nil
+}
+
+// fill is ReadAt for bytes with which a window begins anew.
+func (r *readAhead) fill(w *readWindow, b []byte, at int64) (int, error) {
+	n, ahead := r.file.ReadAt(w.bytes[:readAheadBytes], at)
+	w.at, w.bytes = at, w.bytes[:n]
+	if copy(b, w.bytes) < len(b) { // a bad sector in the window must fail only the runs that lie in it
+		if n, err := r.file.ReadAt(b, at); err != nil {
+			return n, err
+		}
+	}
+	if ahead != nil && !errors.Is(ahead, io.EOF) {
+		r.failed(ahead)
+	}
+	return len(b), nil
 }

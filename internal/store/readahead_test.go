@@ -3,7 +3,9 @@ package store
 import (
 	"bytes"
 	"io"
+	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -65,11 +67,14 @@ func (f badSector) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func TestReadAheadFailsOnlyTheReadsThatReachABadSector(t *testing.T) {
-	r := &readAhead{file: badSector{bytes.NewReader(bytes.Repeat([]byte("run"), readAheadBytes)), 4096}}
+	var logged bytes.Buffer
+	files := &segmentFiles{log: slog.New(slog.NewTextHandler(&logged, nil))}
+	r := files.readAhead(badSector{bytes.NewReader(bytes.Repeat([]byte("run"), readAheadBytes)), 4096})
 	b := make([]byte, 3)
 	_, err := r.ReadAt(b, 4092)
 	assert.NilError(t, err)
 	assert.Equal(t, string(b), "run")
+	assert.Assert(t, strings.Contains(logged.String(), syscall.EIO.Error()), "the error of the window is dropped")
 	_, err = r.ReadAt(b, 4095)
 	assert.ErrorIs(t, err, syscall.EIO)
 }
