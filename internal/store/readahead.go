@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"queend"
+	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -88,14 +89,11 @@ func (c cachedFile) ReadAt(b []byte, at int64) (int, error) {
 type readAhead struct {
 	file        io.ReaderAt
 	last, other readWindow
-	failed      func(error) // gets the error of a window if the caller's own bytes could be read
+	files       *segmentFiles // logs the error of a window, which the caller may never get
 }
 
-// readAhead returns a buffer that logs such errors, at most once a minute for all files.
 func (s *segmentFiles) readAhead(file io.ReaderAt) *readAhead {
-	return &readAhead{file: file, failed: func(err error) {
-		s.readFailures.Do(func() { s.log.Warn("storage: reading ahead in a file failed", "error", err) })
-	}}
+	return &readAhead{file: file, files: s}
 }
 
 type readWindow struct {
@@ -133,15 +131,13 @@ func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 
 // fill is ReadAt for bytes with which a window begins anew.
 func (r *readAhead) fill(w *readWindow, b []byte, at int64) (int, error) {
-	n, ahead := r.file.ReadAt(w.bytes[:readAheadBytes], at)
+	n, err := r.file.ReadAt(w.bytes[:readAheadBytes], at)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, engine.ErrRetired) {
+		r.files.logReadError(err)
+	}
 	w.at, w.bytes = at, w.bytes[:n]
 	if copy(b, w.bytes) < len(b) { // a bad sector in the window must fail only the runs that lie in it
-		if n, err := r.file.ReadAt(b, at); err != nil {
-			return n, err
-		}
-	}
-	if ahead != nil && !errors.Is(ahead, io.EOF) {
-		r.failed(ahead)
+		return r.file.ReadAt(b, at)
 	}
 	return len(b), nil
 }

@@ -5,11 +5,14 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
 )
 
 // countedReader counts its reads, and fails them with err if that is set.
@@ -33,7 +36,8 @@ func TestReadAheadReturnsTheBytesAndErrorsOfItsFileInFewReads(t *testing.T) {
 		content[i] = byte(random.Uint32())
 	}
 	file := &countedReader{ReaderAt: bytes.NewReader(content)}
-	r := &readAhead{file: file}
+	files, logged := filesWithLog()
+	r := files.readAhead(file)
 	read := func(at, n int) error {
 		b := make([]byte, n)
 		got, err := r.ReadAt(b, int64(at))
@@ -49,9 +53,18 @@ func TestReadAheadReturnsTheBytesAndErrorsOfItsFileInFewReads(t *testing.T) {
 		at, n := random.IntN(len(content)), 1+random.IntN(readAheadBytes/2)
 		assert.Equal(t, read(at, n) == nil, at+n <= len(content))
 	}
-	r, file.err = &readAhead{file: file}, io.ErrClosedPipe
+	r, file.err = files.readAhead(file), engine.ErrRetired
 	assert.ErrorIs(t, read(0, 1), file.err)
+	assert.Equal(t, logged.String(), "")
 }
+
+func filesWithLog() (*segmentFiles, *bytes.Buffer) {
+	var logged bytes.Buffer
+	return newSegmentFiles(nil, slog.New(slog.NewTextHandler(&logged, nil))), &logged
+}
+
+// readError is the error of a disk that cannot read a sector.
+var readError = &os.PathError{Op: "read", Path: "1.seg", Err: syscall.EIO}
 
 // badSector is a file that cannot be read from a position on.
 type badSector struct {
@@ -61,14 +74,13 @@ type badSector struct {
 
 func (f badSector) ReadAt(b []byte, at int64) (int, error) {
 	if at+int64(len(b)) > f.from {
-		return 0, syscall.EIO
+		return 0, readError
 	}
 	return f.ReaderAt.ReadAt(b, at)
 }
 
 func TestReadAheadFailsOnlyTheReadsThatReachABadSector(t *testing.T) {
-	var logged bytes.Buffer
-	files := &segmentFiles{log: slog.New(slog.NewTextHandler(&logged, nil))}
+	files, logged := filesWithLog()
 	r := files.readAhead(badSector{bytes.NewReader(bytes.Repeat([]byte("run"), readAheadBytes)), 4096})
 	b := make([]byte, 3)
 	_, err := r.ReadAt(b, 4092)
@@ -77,4 +89,27 @@ func TestReadAheadFailsOnlyTheReadsThatReachABadSector(t *testing.T) {
 	assert.Assert(t, strings.Contains(logged.String(), syscall.EIO.Error()), "the error of the window is dropped")
 	_, err = r.ReadAt(b, 4095)
 	assert.ErrorIs(t, err, syscall.EIO)
+}
+
+// failingReader fails each read with the next of its errors.
+type failingReader struct{ errs []error }
+
+func (f *failingReader) ReadAt([]byte, int64) (int, error) {
+	err := f.errs[0]
+	f.errs = f.errs[1:]
+	return 0, err
+}
+
+func TestReadAheadLogsTheErrorOfItsWindowIfTheReadFailsWithAnother(t *testing.T) {
+	files, logged := filesWithLog()
+	_, err := files.readAhead(&failingReader{[]error{readError, engine.ErrRetired}}).ReadAt(make([]byte, 1), 0)
+	assert.ErrorIs(t, err, engine.ErrRetired)
+	assert.Assert(t, strings.Contains(logged.String(), readError.Error()), logged)
+}
+
+// A salvage continues without the partitions that it cannot read, so only the log shows their errors.
+func TestAnUnreadableSegmentFileIsLogged(t *testing.T) {
+	files, logged := filesWithLog()
+	assert.ErrorIs(t, files.noted(1, readError), syscall.EIO)
+	assert.Assert(t, strings.Contains(logged.String(), readError.Error()), logged)
 }
