@@ -27,7 +27,7 @@ type segmentFiles struct {
 	limit int
 	log   *slog.Logger
 
-	readFailures rate.Sometimes // see logReadError
+	readFailures rate.Sometimes // limits the log lines of readAhead.fill
 
 	opening sync.Mutex // guards this block; never taken under the state lock
 	ended   bool       // no further file may be opened; see Store.EndJobs
@@ -77,7 +77,7 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 }
 
 // noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
-// It logs read errors and the first damage of each file, because some readers continue without failing.
+// It logs the first error of each file, because some readers continue without failing.
 func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if !isUnreadable(err) {
 		return err
@@ -85,22 +85,19 @@ func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.path(id), err)
 		s.NoteDamage(err.Error())
-	} else {
-		s.logReadError(err)
 	}
 	s.mu.Lock()
 	known := s.damagedFiles[id]
 	s.damagedFiles[id] = true
 	s.mu.Unlock()
-	if !known && IsDamage(err) {
+	switch {
+	case known:
+	case IsDamage(err):
 		s.log.Error("storage: a segment file is damaged", "error", err)
+	default:
+		s.log.Warn("storage: reading a segment file failed", "error", err)
 	}
 	return err
-}
-
-// logReadError logs at most once a minute for all files.
-func (s *segmentFiles) logReadError(err error) {
-	s.readFailures.Do(func() { s.log.Warn("storage: reading a file failed", "error", err) })
 }
 
 // isUnreadable reports whether an error is damage, or that of a bad sector. The latter is not reported as damage,

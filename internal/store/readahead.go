@@ -133,7 +133,7 @@ func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
 func (r *readAhead) fill(w *readWindow, b []byte, at int64) (int, error) {
 	n, err := r.file.ReadAt(w.bytes[:readAheadBytes], at)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, engine.ErrRetired) {
-		r.files.logReadError(err)
+		r.files.readFailures.Do(func() { r.files.log.Warn("storage: reading ahead in a file failed", "error", err) })
 	}
 	w.at, w.bytes = at, w.bytes[:n]
 	if copy(b, w.bytes) < len(b) { // a bad sector in the window must fail only the runs that lie in it

@@ -12,6 +12,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend"
 	"queend/internal/engine"
 )
 
@@ -108,8 +109,10 @@ func TestReadAheadLogsTheErrorOfItsWindowIfTheReadFailsWithAnother(t *testing.T)
 }
 
 // A salvage continues without the partitions that it cannot read, so only the log shows their errors.
-func TestAnUnreadableSegmentFileIsLogged(t *testing.T) {
+func TestEachUnreadableSegmentFileIsLoggedOnce(t *testing.T) {
 	files, logged := filesWithLog()
-	assert.ErrorIs(t, files.noted(1, readError), syscall.EIO)
-	assert.Assert(t, strings.Contains(logged.String(), readError.Error()), logged)
+	for _, id := range []queend.FileID{1, 2, 1} {
+		assert.ErrorIs(t, files.noted(id, readError), syscall.EIO)
+	}
+	assert.Equal(t, strings.Count(logged.String(), readError.Error()), 2)
 }
