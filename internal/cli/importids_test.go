@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 )
@@ -178,6 +179,48 @@ func TestDeadLettersWithOneIDAndNoMessageAreAllListedAfterAnImport(t *testing.T)
 		assert.DeepEqual(t, failures(s), []string{"fourth", "third", "second", "first"})
 		s.retry("a")
 		assert.DeepEqual(t, failures(s), []string{"third", "second", "first"})
+	}
+}
+
+func TestExpiredJobsWithOneIDAreListedOnceAfterAnImport(t *testing.T) {
+	t.Parallel()
+	for _, ends := range []string{"expired expired", "expired failed", "failed expired", "expired completed"} {
+		t.Run(ends, func(t *testing.T) {
+			t.Parallel()
+			from, to, third := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+			from.do("queue configure q -create -jobs -yes dedupWindowSeconds=0 onExpiry=deadLetter")
+			from.drain("g")
+			for end := range strings.FieldsSeq(ends) {
+				switch end {
+				case "expired":
+					from.push("a", members{"ttlSeconds": 1})
+					time.Sleep(1100 * time.Millisecond)
+					from.drain("g")
+				case "failed":
+					from.push("a", nil)
+					from.attempt("dlq", nil)
+				default:
+					from.push("a", nil)
+					from.attempt(end, members{"result": 1})
+				}
+			}
+			from.do("queue purge q -yes")
+			to.importLines(from.do("export"))
+			third.importLines(to.do("export"))
+			for _, state := range []string{"expired", "failed", "completed"} {
+				letters := func(s jobScript) (all []any) {
+					listing := s.call(http.MethodGet, "/jobs/q", url.Values{"state": {state}}, nil)
+					for _, job := range listing["jobs"].([]any) {
+						all = append(all, job.(members)["deadLetterId"])
+					}
+					return all
+				}
+				want := letters(from)
+				assert.Equal(t, len(want), strings.Count(ends, state), state)
+				assert.DeepEqual(t, letters(to), want)
+				assert.DeepEqual(t, letters(third), want)
+			}
+		})
 	}
 }
 

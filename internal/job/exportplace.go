@@ -37,6 +37,20 @@ func (r *reader) placeOf(job outcome.Job) Place {
 	return place
 }
 
+// serialOf returns the serial that links an end to its dead letter, whose own id an import keeps.
+func serialOf(letter *state.DeadLetter) int64 { return 1 + int64(xxhash.Sum64(letter.ID[:])%maxSerial) }
+
+// placeOfEntry is placeOf for the job of an entry.
+func (r *reader) placeOfEntry(owner *state.Group, x *outcome.Entry) Place {
+	place := r.placeOf(x.Job)
+	if x.Kind == outcome.Expired && place.Serial != 0 { // or a copy would list its dead letter as another job
+		if letter := r.letterOf(owner, r.State.Partitions.Peek(x.At.Partition), subject{Job: x.Job}); letter != nil {
+			place.Serial = serialOf(letter)
+		}
+	}
+	return place
+}
+
 type idInHome struct{ home, id string }
 
 // idOwner says to which of its jobs an id belongs.

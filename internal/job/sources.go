@@ -109,23 +109,12 @@ func (letters) status(l *lister, g *state.Group, at state.Address) (v status, be
 	}
 	s := l.subjectOf(outcome.JobAt(p, letter.Offset, txn))
 	v = l.statusOf(g, s)
-	if s.At == outcome.Nowhere && v.DeadLetter != letter.ID {
-		v = l.statusOfLetter(g, s, letter)
+	if s.At == outcome.Nowhere && v.DeadLetter != letter.ID { // a later job with its id has that address too
+		s.At = outcome.Apart(serialOf(letter))
+		v = l.statusOf(g, s)
 	}
 	// Or the outcome partition of expired jobs has it.
 	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed
-}
-
-// statusOfLetter returns the status of a dead letter without a message, if a later job with its id has the address
-// Nowhere too. Only the letter itself then tells of its job.
-func (l *lister) statusOfLetter(g *state.Group, s subject, letter *state.DeadLetter) status {
-	v := status{group: g, subject: s, Job: Job{
-		Ref: Ref{s.Home, s.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name, UnknownGroup: isUnknown(g),
-		Offset: queend.NoOffset, State: Failed, EndedAt: letter.FailedAt,
-	}}
-	v.ending = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
-	l.addLetter(&v, letter)
-	return v
 }
 
 // messages is a source that walks over the partitions. The function takes one step in one of them, from an offset that

@@ -237,7 +237,8 @@ func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.
 	var newest *state.DeadLetter
 	for _, home := range homes {
 		for _, letter := range r.lettersOf(g, home, s.ID) {
-			if outcome.JobAt(home, letter.Offset, s.ID).At == s.At {
+			hasSerial := s.Serial() != 0 && letter.Offset == queend.NoOffset && serialOf(letter) == s.Serial()
+			if hasSerial || outcome.JobAt(home, letter.Offset, s.ID).At == s.At {
 				newest = letter
 			}
 		}
