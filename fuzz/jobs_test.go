@@ -247,7 +247,7 @@ func (r *jobRun) commands() []func() {
 
 func (r *jobRun) do(command func()) {
 	var cancel context.CancelFunc
-	r.h.ctx, cancel = context.WithTimeout(context.Background(), patience)
+	r.h.ctx, cancel = context.WithTimeout(context.Background(), 10*patience) // an import sleeps for a second
 	defer cancel()
 	r.advance(millisecond)
 	command()
