@@ -59,6 +59,9 @@ var errOtherBackup = errors.New("QUEEN_OBJECT_URL has the backup of other data, 
 // a broker can also get its bucket later (OS36).
 func (svc *Shipper) checkPrefixIsFree(ctx context.Context) error {
 	other, err := newestBackup(ctx, svc.engine.Bucket)
+	if !other.IsZero() && err == nil { // a deposed leader may have seen the timeline of its successor
+		err = svc.engine.AwaitAll(ctx)
+	}
 	if err != nil {
 		return err
 	}

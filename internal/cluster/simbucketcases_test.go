@@ -102,6 +102,26 @@ func TestScriptedCallsOfADeposedLeaderArriveDaysLateOS10(t *testing.T) {
 	}
 }
 
+func TestScriptedDeposedLeaderDoesNotTakeTheFirstTimelineForAnotherBackupOS36(t *testing.T) {
+	script(t, func(s *sim, _ *simMember, _ []*simMember) {
+		s.useBucket()
+		var old *simMember
+		s.bucket.before = func(p *simProcess, call string) {
+			if call == "List " {
+				old, s.bucket.before = p.simMember, nil
+				s.sleep(time.Minute)
+			}
+		}
+		s.await(time.Minute, "a leader lists the timelines", func() bool { return old != nil })
+		stale := old.serving()
+		s.mustPush(s.depose(old))
+		s.await(2*time.Minute, "the deposed leader has made its last call", func() bool { return stale.job == nil })
+		s.require(stale.replica.Shipper.Status().PassedOver.IsZero(), "OS36: %v takes its own backup for another", old)
+		s.reconnect()
+		s.awaitBackup()
+	})
+}
+
 func TestScriptedLeaderShipsNoRecordBeforeItsCommitOS8(t *testing.T) {
 	bucketScript(t, func(s *sim, leader *simMember, _ []*simMember) {
 		s.runFor(2 * time.Second) // so that the next record is shipped at once

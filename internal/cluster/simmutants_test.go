@@ -129,6 +129,9 @@ var simMutants = []simMutant{
 	}},
 	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipFiles + "position.go", "svc.engine.AwaitAll(ctx); err", "ctx.Err(); err"}}},
 	{"OS10 write without looking after a long absence", []simEdit{{simShipFiles + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
+	{"OS36 a deposed leader takes the first timeline for another backup", []simEdit{
+		{simShipFiles + "origin.go", "svc.engine.AwaitAll(ctx)", "ctx.Err()"},
+	}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
 			index := min(log.IndexThrough(droppable)`},

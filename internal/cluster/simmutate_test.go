@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -49,7 +50,10 @@ func TestEveryMutantIsCaught(t *testing.T) {
 	for _, m := range simMutants {
 		t.Run(m.name, func(t *testing.T) {
 			program := m.build(t)
-			quickestFirst := []string{"^TestScripted", "^TestSimulatedFaultsOf", "^TestSimulatedFaultsBreak"}
+			rule, _, _ := strings.Cut(m.name, " ")
+			quickestFirst := []string{
+				"^TestScripted.*" + rule, "^TestScripted", "^TestSimulatedFaultsOf", "^TestSimulatedFaultsBreak",
+			}
 			if !slices.ContainsFunc(quickestFirst, func(tests string) bool { return simCaught(t, program, tests) }) {
 				t.Error("no scripted case and no seed has noticed")
 			}
