@@ -126,6 +126,9 @@ var simMutants = []simMutant{
 	{"OS8 ship records before they are committed", []simEdit{
 		{simShipFiles + "log.go", "svc.engine.Log.Wait(ctx, to.last)", "ctx.Err()"},
 		{simShipFiles + "log.go", "svc.engine.AwaitSynced(to.last)", "nil"},
+		// It would take each record that is not written yet for a gap, without end.
+		{simShipFiles + "log.go", "case errors.Is(err, store.ErrNotInLog) && p.lastKey == 0:",
+			"case err != nil: return engine.ErrRetired\ncase false:"},
 	}},
 	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipFiles + "position.go", "svc.engine.AwaitAll(ctx); err", "ctx.Err(); err"}}},
 	{"OS10 write without looking after a long absence", []simEdit{{simShipFiles + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
