@@ -122,6 +122,32 @@ func TestScriptedDeposedLeaderDoesNotTakeTheFirstTimelineForAnotherBackupOS36(t 
 	})
 }
 
+// A member that counted its uncommitted records as shipped would later miss them in the bucket.
+func TestScriptedTimelineThatIsNeverCommittedLeavesNoHintOS39(t *testing.T) {
+	script(t, func(s *sim, _ *simMember, _ []*simMember) {
+		s.useBucket()
+		var old *simMember
+		s.bucket.before = func(p *simProcess, call string) {
+			if call == "List " {
+				old, s.bucket.before = p.simMember, nil
+				s.sleep(100 * time.Millisecond)
+			}
+		}
+		s.await(time.Minute, "a leader lists the timelines", func() bool { return old != nil })
+		stale := old.serving()
+		s.isolate(old)
+		for range 20 {
+			s.spawn(func() { s.push(s.to(stale), s.newMessage(simOrders[1])) })
+		}
+		s.awaitLeader(old)
+		s.awaitBackup()
+		s.reconnect()
+		s.runFor(10 * time.Second)
+		s.transfer(old)
+		s.awaitBackup()
+	})
+}
+
 func TestScriptedLeaderShipsNoRecordBeforeItsCommitOS8(t *testing.T) {
 	bucketScript(t, func(s *sim, leader *simMember, _ []*simMember) {
 		s.runFor(2 * time.Second) // so that the next record is shipped at once

@@ -135,6 +135,9 @@ var simMutants = []simMutant{
 	{"OS36 a deposed leader takes the first timeline for another backup", []simEdit{
 		{simShipFiles + "origin.go", "svc.engine.AwaitAll(ctx)", "ctx.Err()"},
 	}},
+	{"OS39 keep a hint of a timeline that is not committed", []simEdit{
+		{simShipFiles + "lag.go", "return shipped < durable ||", "return shipped != engine.NothingToShip ||"},
+	}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
 			index := min(log.IndexThrough(droppable)`},
