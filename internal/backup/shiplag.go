@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -19,20 +20,12 @@ import (
 // keepHint writes the hint if the position has advanced. A leader that does not know it tells its followers 1.
 func (svc *Shipper) keepHint() {
 	hint, base := svc.hint(), svc.snapshot().seen
-	if lsn := svc.engine.Shipped(); lsn > max(hint.LSN, 1) && svc.isCommitted(lsn) {
+	if lsn := svc.engine.Shipped(); lsn != engine.NothingToShip && lsn > max(hint.LSN, 1) {
 		svc.setHint(lsn)
 	} else if base != hint.Base {
 		hint.Base = base
 		svc.writeHint(hint)
 	}
-}
-
-// isCommitted reports whether a position outlasts a crash or a change of leader. The record that begins a period
-// advances it at once, so that record must be durable too.
-func (svc *Shipper) isCommitted(shipped queend.LSN) bool {
-	durable := svc.engine.Log.Durable()
-	mayBeginPeriod := !svc.engine.Following() && shipped+1 != svc.log.position.nextKey
-	return shipped < durable || shipped == durable && !mayBeginPeriod
 }
 
 // hint returns the zero value if there is none.

@@ -224,6 +224,27 @@ func TestExpiredJobsWithOneIDAreListedOnceAfterAnImport(t *testing.T) {
 	}
 }
 
+func TestAJobTakesNoDeadLetterOfAnEarlierOneInAnImport(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes dedupWindowSeconds=0")
+	from.drain("g")
+	for range 2 {
+		from.push("a", nil)
+		from.attempt("dlq", nil)
+	}
+	from.do("queue purge q -yes")
+	to.importLines(from.do("export"))
+	for _, s := range []jobScript{from, to} {
+		for _, job := range s.call(http.MethodGet, "/jobs/q", url.Values{"state": {"failed"}}, nil)["jobs"].([]any) {
+			assert.Equal(t, job.(members)["progress"], 50.0)
+		}
+		letter := s.call(http.MethodGet, "/jobs/q/a", nil, nil)["deadLetterId"].(string)
+		s.call(http.MethodDelete, "/dlq/"+letter, nil, nil)
+		assert.Equal(t, s.call(http.MethodGet, "/jobs/q/a", nil, nil)["deadLetterId"], nil)
+	}
+}
+
 func TestAnImportTakesAMessageFromBefore1970(t *testing.T) {
 	t.Parallel()
 	to := jobScript{newTestBroker(t)}

@@ -173,7 +173,7 @@ func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
 		return nil
 	}
 	record := recordOf(owner, x)
-	record.Place = r.placeOfEntry(owner, x)
+	record.Place = r.placeOf(x.Job)
 	if x.Kind == outcome.Replayed {
 		record.First, record.To = r.placeOf(x.First), r.placeOf(x.To)
 	}

@@ -30,26 +30,15 @@ func (r *reader) placeOf(job outcome.Job) Place {
 		return Place{Ref: Ref{p.Name, job.ID}, Offset: job.At.Offset}
 	}
 	place := Place{Ref: Ref{job.Home, job.ID}, Offset: queend.NoOffset}
-	if job.At != r.ownerOfID(job).known {
+	if owner := r.ownerOfID(job); job.At != owner.known {
 		hash := xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %q", job.At.Partition, job.At.Offset, job.Home, job.ID))
-		place.Serial = cmp.Or(job.Serial(), 1+int64(hash%maxSerial))
+		place.Serial = cmp.Or(job.Serial(), owner.serials[job.At], 1+int64(hash%maxSerial))
 	}
 	return place
 }
 
-// serialOf returns the serial that links an end to its dead letter, whose own id an import keeps.
+// serialOf returns the serial that links a job to its dead letter, whose own id an import keeps.
 func serialOf(letter *state.DeadLetter) int64 { return 1 + int64(xxhash.Sum64(letter.ID[:])%maxSerial) }
-
-// placeOfEntry is placeOf for the job of an entry.
-func (r *reader) placeOfEntry(owner *state.Group, x *outcome.Entry) Place {
-	place := r.placeOf(x.Job)
-	if x.Kind == outcome.Expired && place.Serial != 0 { // or a copy would list its dead letter as another job
-		if letter := r.letterOf(owner, r.State.Partitions.Peek(x.At.Partition), subject{Job: x.Job}); letter != nil {
-			place.Serial = serialOf(letter)
-		}
-	}
-	return place
-}
 
 type idInHome struct{ home, id string }
 
@@ -57,6 +46,8 @@ type idInHome struct{ home, id string }
 type idOwner struct {
 	name  outcome.Entry
 	known state.Address // see knownByID
+
+	serials map[state.Address]int64 // of the jobs with a dead letter and no message
 }
 
 // ownerOfID keeps its answer for one hold of the lock. An export asks for each job with an id, and the search takes
@@ -65,8 +56,8 @@ func (r *reader) ownerOfID(job outcome.Job) idOwner {
 	key := idInHome{job.Home, string(job.ID)}
 	owner, found := r.owners[key]
 	if !found {
-		owner.name = r.Name(r.queue, job.Home, job.ID)
-		owner.known = r.knownByID(job, &owner.name)
+		owner.name, owner.serials = r.Name(r.queue, job.Home, job.ID), map[state.Address]int64{}
+		owner.known = r.knownByID(job, &owner)
 	}
 	if owner.name.Kind != 0 && r.Ready { // without a name, the answer depends on the job
 		r.owners[key] = owner
@@ -75,19 +66,19 @@ func (r *reader) ownerOfID(job outcome.Job) idOwner {
 }
 
 // knownByID returns the address of the job that needs no serial, among those with the id of one. A dead letter whose
-// message is removed has only the id, so its job comes before the last to take that id.
-func (r *reader) knownByID(job outcome.Job, name *outcome.Entry) state.Address {
+// message is removed has only the id, so its job comes before the last to take that id. It also fills owner.serials.
+func (r *reader) knownByID(job outcome.Job, owner *idOwner) state.Address {
 	var dead []state.Address
 	for _, p := range r.homes(job.Home, job.ID) {
 		letters, ready := r.Lookup.DeadLetters(p, job.ID)
 		r.Needs(ready)
 		for _, letter := range letters {
 			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
-				dead = append(dead, one.At)
+				dead, owner.serials[one.At] = append(dead, one.At), serialOf(letter)
 			}
 		}
 	}
-	if named := r.namedBy(job, name); len(dead) == 0 || slices.Contains(dead, named) {
+	if named := r.namedBy(job, &owner.name); len(dead) == 0 || slices.Contains(dead, named) {
 		return named
 	}
 	return dead[len(dead)-1]

@@ -243,6 +243,12 @@ func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.
 			}
 		}
 	}
+	if newest != nil && s.At == outcome.Nowhere {
+		s.At = outcome.Apart(serialOf(newest))
+		if r.Ending(g, s.Job, 0).Kind != 0 { // it belongs to an earlier job
+			return nil
+		}
+	}
 	return newest
 }
 
