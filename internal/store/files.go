@@ -37,8 +37,8 @@ type segmentFiles struct {
 	index.Pins
 
 	mu           sync.Mutex
-	damage       []string // the first maxDamage errors about damaged files
-	damagedFiles map[queend.FileID]bool
+	damage       []string               // the first maxDamage errors about damaged files
+	damagedFiles map[queend.FileID]bool // false for a file that has only had read errors
 	objectFiles  map[queend.FileID]bool // see Objects.findFiles
 }
 
@@ -77,7 +77,7 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 }
 
 // noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
-// It logs the first error of each file, because some readers continue without failing.
+// It logs the first damage and read error of each file, because some readers continue without failing.
 func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if !isUnreadable(err) {
 		return err
@@ -87,14 +87,13 @@ func (s *segmentFiles) noted(id queend.FileID, err error) error {
 		s.NoteDamage(err.Error())
 	}
 	s.mu.Lock()
-	known := s.damagedFiles[id]
-	s.damagedFiles[id] = true
+	wasDamaged, known := s.damagedFiles[id]
+	s.damagedFiles[id] = wasDamaged || IsDamage(err)
 	s.mu.Unlock()
 	switch {
-	case known:
-	case IsDamage(err):
+	case IsDamage(err) && !wasDamaged:
 		s.log.Error("storage: a segment file is damaged", "error", err)
-	default:
+	case !known:
 		s.log.Warn("storage: reading a segment file failed", "error", err)
 	}
 	return err
@@ -111,7 +110,8 @@ func isUnreadable(err error) bool {
 func (s *segmentFiles) isDamaged(id queend.FileID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.damagedFiles[id]
+	_, known := s.damagedFiles[id]
+	return known
 }
 
 // IsDamage reports whether an error means that stored data is damaged or missing.

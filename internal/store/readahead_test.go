@@ -13,7 +13,9 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
+	"queend/segment"
 )
 
 // countedReader counts its reads, and fails them with err if that is set.
@@ -115,4 +117,9 @@ func TestEachUnreadableSegmentFileIsLoggedOnce(t *testing.T) {
 		assert.ErrorIs(t, files.noted(id, readError), syscall.EIO)
 	}
 	assert.Equal(t, strings.Count(logged.String(), readError.Error()), 2)
+	files.dir = new(datadir.Dir)
+	for range 2 {
+		assert.ErrorIs(t, files.noted(1, segment.ErrDamaged), segment.ErrDamaged)
+	}
+	assert.Equal(t, strings.Count(logged.String(), "a segment file is damaged"), 1)
 }
