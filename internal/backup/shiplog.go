@@ -141,7 +141,7 @@ func (svc *Shipper) ship(ctx context.Context, look bool) error {
 		if err != nil {
 			break
 		}
-		svc.notePosition(*p)
+		svc.notePosition(*p, to.Since)
 	}
 	return err
 }
@@ -194,6 +194,10 @@ func (svc *Shipper) target(ctx context.Context) (to target, err error) {
 	}
 	if err == nil && to.Forked {
 		err = errForked
+	}
+	if err == nil && to.Since > 0 && svc.engine.Shipped() < to.Since {
+		// Only now is the period certain. Members keep this position as a hint, also after a change of leader.
+		svc.engine.SetShipped(to.Since - 1)
 	}
 	return to, err
 }

@@ -104,7 +104,7 @@ func (svc *Shipper) beginTimeline(
 		for _, last := range over {
 			t.Origin.Replace(last.timeline, last.key)
 		}
-		svc.engine.SetShipped(t.Since - 1)
+		svc.engine.SetShipped(0) // until this record is committed; see target
 		return AddTimeline(svc.state, rec, t)
 	})
 	if begun && err == nil {
@@ -217,7 +217,6 @@ func (svc *Shipper) beginPeriod(gap bool) error {
 		if r.Since = lsn; gap {
 			r.GapAt = rec.Timestamp
 		}
-		svc.engine.SetShipped(lsn - 1)
 		return setRow(svc.state, rec, state.TimelineRow, r)
 	})
 }

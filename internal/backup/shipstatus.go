@@ -117,11 +117,11 @@ func (svc *Shipper) noteBase(b timeline.Base) {
 }
 
 // notePosition publishes a position, and lets the log before it be dropped.
-func (svc *Shipper) notePosition(at position) {
+func (svc *Shipper) notePosition(at position, since queend.LSN) {
 	svc.update(func(p *progress) { p.position = at })
 	svc.engine.LockedFor(svc.log.user, func() {
 		if r, err := svc.readRow(); err == nil && r.Timeline == at.ID {
-			svc.engine.SetShipped(max(at.nextKey, r.Since) - 1)
+			svc.engine.SetShipped(max(at.nextKey, since) - 1)
 		}
 	})
 }

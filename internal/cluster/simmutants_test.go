@@ -136,7 +136,7 @@ var simMutants = []simMutant{
 		{simShipFiles + "origin.go", "svc.engine.AwaitAll(ctx)", "ctx.Err()"},
 	}},
 	{"OS39 keep a hint of a timeline that is not committed", []simEdit{
-		{simShipFiles + "lag.go", "return shipped < durable ||", "return shipped != engine.NothingToShip ||"},
+		{simShipFiles + "row.go", "SetShipped(0)", "SetShipped(t.Since - 1)"},
 	}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
