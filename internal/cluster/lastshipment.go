@@ -9,6 +9,7 @@ import (
 	"queend"
 	"queend/internal/backup"
 	"queend/internal/cluster/peer"
+	"queend/internal/engine"
 )
 
 // Only a leader with a majority ships the log, and a member that stops may take that majority away. It therefore asks
@@ -36,8 +37,17 @@ type lastShipment struct {
 
 func (s *lastShipment) remember(r *report) {
 	if r.Committed != 0 {
-		s.shipped, s.backup = r.Shipped, r.Backup
+		s.shipped, s.backup = inBucket(r.Shipped), r.Backup
 	}
+}
+
+// inBucket returns the last record that the bucket is known to have. Nothing is shipped before the first timeline, or
+// after a fork.
+func inBucket(shipped queend.LSN) queend.LSN {
+	if shipped == engine.NothingToShip {
+		return 0
+	}
+	return shipped
 }
 
 // noteShipping handles what a report says about the last shipment.
@@ -55,7 +65,7 @@ func (c *core) noteShipping(r, previous *report) {
 		s.heardAt = c.now()
 		s.through = cmp.Or(s.through, r.Committed)
 		awaitsCheck := r.Backup.Checking && c.since(s.began) < c.config.Broker.Objects.CheckTimeAtStop()
-		s.waiting = r.Shipped < s.through || r.Backup.LacksBase || awaitsCheck
+		s.waiting = s.shipped < s.through || r.Backup.LacksBase || awaitsCheck
 	}
 }
 
@@ -85,7 +95,7 @@ func (n *Node) finishShipping(ctx context.Context) error {
 			if hasLeader { // it ships the later records without this member
 				through = cmp.Or(s.through, through)
 			}
-			waiting = max(t.replica.Shipped(), s.shipped) < through
+			waiting = max(inBucket(t.replica.Shipped()), s.shipped) < through
 		}
 	})
 	return unshipped(waiting, hasLeader, backup)

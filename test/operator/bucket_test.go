@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,6 +89,25 @@ func TestOS8_NoMemberStopsWellWhileTheBucketLacksWrites(t *testing.T) {
 	})
 	c.takeAway(bucket)
 	c.push(c.Members[0])
+	c.Stop()
+	for _, b := range c.Members {
+		assert.Equal(t, b.State().ExitCode(), exit.NotBackedUp)
+	}
+}
+
+func TestOS8_NoMemberStopsWellIfTheBucketHasNeverWorked(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.push(c.Members[0])
+	c.must(c.AwaitEqualDigests())
+	c.Stop()
+	missing := "QUEEN_OBJECT_URL=file://" + filepath.Join(t.TempDir(), "missing")
+	for _, b := range c.Members {
+		b.Env = append(slices.Clone(b.Env), missing, "QUEEN_BACKUP_STOP_S=2")
+	}
+	c.must(c.Start())
+	c.push(c.Members[0])
+	c.find(c.Follower).Stop()
 	c.Stop()
 	for _, b := range c.Members {
 		assert.Equal(t, b.State().ExitCode(), exit.NotBackedUp)
