@@ -7,7 +7,6 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
-	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -17,10 +16,11 @@ import (
 // its unshipped records are, so each node keeps a hint of the position (OS34). It also tells what has been
 // deleted while the broker did not run (OS39). No upload relies on it.
 
-// keepHint writes the hint if the position has advanced. A leader that does not know it tells its followers 1.
+// keepHint writes the hint if the position has advanced within this node's log. A leader that does not know it tells
+// its followers 1.
 func (svc *Shipper) keepHint() {
 	hint, base := svc.hint(), svc.snapshot().seen
-	if lsn := svc.engine.Shipped(); lsn != engine.NothingToShip && lsn > max(hint.LSN, 1) {
+	if lsn := svc.engine.Shipped(); lsn > max(hint.LSN, 1) && lsn <= svc.engine.Log.Durable() {
 		svc.setHint(lsn)
 	} else if base != hint.Base {
 		hint.Base = base

@@ -141,7 +141,7 @@ func (svc *Shipper) ship(ctx context.Context, look bool) error {
 		if err != nil {
 			break
 		}
-		svc.notePosition(*p, to.Since)
+		svc.notePosition(*p, to.committedSince())
 	}
 	return err
 }
@@ -195,11 +195,19 @@ func (svc *Shipper) target(ctx context.Context) (to target, err error) {
 	if err == nil && to.Forked {
 		err = errForked
 	}
-	if err == nil && to.Since > 0 && svc.engine.Shipped() < to.Since {
-		// Only now is the period certain. Members keep this position as a hint, also after a change of leader.
+	if err == nil && svc.engine.Shipped() < to.committedSince() {
 		svc.engine.SetShipped(to.Since - 1)
 	}
 	return to, err
+}
+
+// committedSince returns the first record of the period if that is committed, or else 0. Only then may the position
+// advance to it, because members keep that as a hint, also after a change of leader.
+func (to *target) committedSince() queend.LSN {
+	if to.Since > to.last {
+		return 0
+	}
+	return to.Since
 }
 
 // retarget keeps a target unless the row has changed. Under steady load a shipment would otherwise never end.
