@@ -245,6 +245,24 @@ func TestAJobTakesNoDeadLetterOfAnEarlierOneInAnImport(t *testing.T) {
 	}
 }
 
+func TestAJobKeepsItsDeadLetterInAnImportIfAnEarlierOneFailsLater(t *testing.T) {
+	t.Parallel()
+	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	from.do("queue configure q -create -jobs -yes dedupWindowSeconds=0")
+	from.drain("g")
+	from.push("a", nil)
+	from.push("a", nil)
+	from.attempt("failed", members{"delayMs": 500})
+	from.attempt("dlq", members{"error": "second"})
+	time.Sleep(600 * time.Millisecond)
+	from.attempt("dlq", members{"error": "first"})
+	from.do("queue purge q -yes")
+	to.importLines(from.do("export"))
+	want := from.call(http.MethodGet, "/jobs/q/a", nil, nil)["deadLetterId"]
+	assert.Assert(t, want != nil)
+	assert.Equal(t, to.call(http.MethodGet, "/jobs/q/a", nil, nil)["deadLetterId"], want)
+}
+
 func TestAnImportTakesAMessageFromBefore1970(t *testing.T) {
 	t.Parallel()
 	to := jobScript{newTestBroker(t)}

@@ -234,22 +234,26 @@ func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.
 	if p == nil {
 		homes = r.homes(s.Home, s.ID)
 	}
-	var newest *state.DeadLetter
-	for _, home := range homes {
-		for _, letter := range r.lettersOf(g, home, s.ID) {
-			hasSerial := s.Serial() != 0 && letter.Offset == queend.NoOffset && serialOf(letter) == s.Serial()
-			if hasSerial || outcome.JobAt(home, letter.Offset, s.ID).At == s.At {
-				newest = letter
+	for _, home := range slices.Backward(homes) {
+		for _, letter := range slices.Backward(r.lettersOf(g, home, s.ID)) {
+			if r.isLetterOf(g, home, letter, s.Job) {
+				return letter
 			}
 		}
 	}
-	if newest != nil && s.At == outcome.Nowhere {
-		s.At = outcome.Apart(serialOf(newest))
-		if r.Ending(g, s.Job, 0).Kind != 0 { // it belongs to an earlier job
-			return nil
-		}
+	return nil
+}
+
+// isLetterOf reports whether a dead letter with the id of a job is its own, and not that of another with that id.
+func (r *reader) isLetterOf(g *state.Group, home *state.Partition, letter *state.DeadLetter, job outcome.Job) bool {
+	if letter.Offset != queend.NoOffset {
+		return outcome.JobAt(home, letter.Offset, job.ID).At == job.At
 	}
-	return newest
+	apart := outcome.Job{Home: job.Home, ID: job.ID, At: outcome.Apart(serialOf(letter))}
+	if job.At == outcome.Nowhere {
+		return r.Ending(g, apart, 0).Kind == 0
+	}
+	return job.At == apart.At
 }
 
 func (r *reader) addLetter(v *status, letter *state.DeadLetter) {
