@@ -137,6 +137,7 @@ var simMutants = []simMutant{
 	}},
 	{"OS39 keep a hint of a timeline that is not committed", []simEdit{
 		{simShipFiles + "row.go", "SetShipped(0)", "SetShipped(t.Since - 1)"},
+		{simShipFiles + "lag.go", "lsn <= svc.engine.Log.Durable()", "lsn+1 != 0"},
 	}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
