@@ -224,6 +224,37 @@ func TestExpiredJobsWithOneIDAreListedOnceAfterAnImport(t *testing.T) {
 	}
 }
 
+func TestEachGroupKeepsItsDeadLettersOfOneIDInAnImport(t *testing.T) {
+	t.Parallel()
+	from, groups := jobScript{newTestBroker(t)}, []string{"g", "h"}
+	from.do("queue configure q -create -jobs -yes dedupWindowSeconds=0 onExpiry=deadLetter")
+	for range 3 {
+		from.push("a", members{"ttlSeconds": 1})
+	}
+	time.Sleep(1100 * time.Millisecond)
+	for _, group := range groups {
+		from.drain(group)
+	}
+	from.do("queue purge q -yes")
+	letters := func(s jobScript) (all []any) {
+		for _, group := range groups {
+			listing := s.call(http.MethodGet, "/jobs/q", url.Values{"state": {"expired"}, "group": {group}}, nil)
+			for _, job := range listing["jobs"].([]any) {
+				all = append(all, job.(members)["deadLetterId"])
+			}
+		}
+		return all
+	}
+	want := letters(from)
+	assert.Equal(t, len(want), 6)
+	for range 2 {
+		to := jobScript{newTestBroker(t)}
+		to.importLines(from.do("export"))
+		assert.DeepEqual(t, letters(to), want)
+		from = to
+	}
+}
+
 func TestAJobTakesNoDeadLetterOfAnEarlierOneInAnImport(t *testing.T) {
 	t.Parallel()
 	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}

@@ -173,9 +173,9 @@ func (r *reader) recordsOf(owner *state.Group, x *outcome.Entry) []Record {
 		return nil
 	}
 	record := recordOf(owner, x)
-	record.Place = r.placeOf(x.Job)
+	record.Place = r.placeOf(owner.Name, x.Job)
 	if x.Kind == outcome.Replayed {
-		record.First, record.To = r.placeOf(x.First), r.placeOf(x.To)
+		record.First, record.To = r.placeOf(owner.Name, x.First), r.placeOf(owner.Name, x.To)
 	}
 	records := []Record{record}
 	isLastOfMessage := x.Kind.IsEnding() && !x.LeadsBack()
@@ -202,7 +202,7 @@ func (r *reader) recordsOfAttempt(owner *state.Group, x *outcome.Entry) []Record
 		return nil
 	}
 	record := recordOf(owner, x)
-	record.Place = r.placeOf(job)
+	record.Place = r.placeOf(owner.Name, job)
 	return []Record{record}
 }
 
@@ -286,7 +286,7 @@ func (r *reader) exportProgress(at place) (records []Record, next place) {
 		}
 		records = append(records, Record{
 			Kind: recordKinds[outcome.Progress], Group: g.Name, Time: note.Time, Value: []byte(note.Value),
-			Place: r.placeOf(outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))),
+			Place: r.placeOf(g.Name, outcome.JobAt(p, note.At.Offset, []byte(note.TxnID))),
 		})
 	}
 	return records, place{source: at.source + 1}
@@ -303,7 +303,7 @@ func (r *reader) exportNames(at place) (records []Record, next place) {
 	for off := from; off < end; off++ {
 		x := r.At(names, off)
 		if recordKinds[x.Kind] != "" && !x.RepeatsName() && r.ownerOfID(x.Job).name.Stored == off {
-			name := Record{Kind: recordKinds[x.Kind], Place: r.placeOf(x.Job), Time: x.Time, Started: x.Started}
+			name := Record{Kind: recordKinds[x.Kind], Place: r.placeOf("", x.Job), Time: x.Time, Started: x.Started}
 			records = append(records, name)
 		}
 	}

@@ -24,7 +24,8 @@ func (r *reader) hasMessage(job outcome.Job) bool {
 	return retains(r.State.Partitions.Peek(at.Partition), at.Offset)
 }
 
-func (r *reader) placeOf(job outcome.Job) Place {
+// placeOf returns the place of a job in a record about one group, or about all if that is "".
+func (r *reader) placeOf(group string, job outcome.Job) Place {
 	job = r.restoredCopy(job)
 	if p := r.State.Partitions.Peek(job.At.Partition); retains(p, job.At.Offset) {
 		return Place{Ref: Ref{p.Name, job.ID}, Offset: job.At.Offset}
@@ -32,7 +33,8 @@ func (r *reader) placeOf(job outcome.Job) Place {
 	place := Place{Ref: Ref{job.Home, job.ID}, Offset: queend.NoOffset}
 	if owner := r.ownerOfID(job); job.At != owner.known {
 		hash := xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %q", job.At.Partition, job.At.Offset, job.Home, job.ID))
-		place.Serial = cmp.Or(job.Serial(), owner.serials[job.At], 1+int64(hash%maxSerial))
+		ofLetter := cmp.Or(owner.serials[jobInGroup{job.At, group}], owner.serials[jobInGroup{at: job.At}])
+		place.Serial = cmp.Or(job.Serial(), ofLetter, 1+int64(hash%maxSerial))
 	}
 	return place
 }
@@ -42,12 +44,19 @@ func serialOf(letter *state.DeadLetter) int64 { return 1 + int64(xxhash.Sum64(le
 
 type idInHome struct{ home, id string }
 
+type jobInGroup struct {
+	at    state.Address
+	group string
+}
+
 // idOwner says to which of its jobs an id belongs.
 type idOwner struct {
 	name  outcome.Entry
 	known state.Address // see knownByID
 
-	serials map[state.Address]int64 // of the jobs with a dead letter and no message
+	// serials has the jobs with a dead letter and no message. A group has the serial of its own dead letter, and ""
+	// that of the last in any group.
+	serials map[jobInGroup]int64
 }
 
 // ownerOfID keeps its answer for one hold of the lock. An export asks for each job with an id, and the search takes
@@ -56,7 +65,7 @@ func (r *reader) ownerOfID(job outcome.Job) idOwner {
 	key := idInHome{job.Home, string(job.ID)}
 	owner, found := r.owners[key]
 	if !found {
-		owner.name, owner.serials = r.Name(r.queue, job.Home, job.ID), map[state.Address]int64{}
+		owner.name, owner.serials = r.Name(r.queue, job.Home, job.ID), map[jobInGroup]int64{}
 		owner.known = r.knownByID(job, &owner)
 	}
 	if owner.name.Kind != 0 && r.Ready { // without a name, the answer depends on the job
@@ -74,7 +83,10 @@ func (r *reader) knownByID(job outcome.Job, owner *idOwner) state.Address {
 		r.Needs(ready)
 		for _, letter := range letters {
 			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
-				dead, owner.serials[one.At] = append(dead, one.At), serialOf(letter)
+				dead = append(dead, one.At)
+				for _, group := range [...]string{letter.Group, ""} {
+					owner.serials[jobInGroup{one.At, group}] = serialOf(letter)
+				}
 			}
 		}
 	}
@@ -133,7 +145,7 @@ func (r *reader) nameOfLast(owner *state.Group, end *outcome.Entry) []Record {
 	} else if last.pushed != 0 {
 		job.At = last.At
 	}
-	place := r.placeOf(job)
+	place := r.placeOf("", job)
 	if place.Offset == queend.NoOffset && place.Serial == 0 {
 		return nil
 	}
