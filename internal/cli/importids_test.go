@@ -255,6 +255,37 @@ func TestEachGroupKeepsItsDeadLettersOfOneIDInAnImport(t *testing.T) {
 	}
 }
 
+func TestAnImportedJobTakesNoDeadLetterOfAnotherInTheNextImport(t *testing.T) {
+	t.Parallel()
+	first, second, third := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}
+	live := func(s jobScript, inG, inH string) {
+		s.push("a", nil)
+		acks := map[string]members{"completed": {"result": 1}}
+		s.attemptIn("g", inG, acks[inG])
+		s.attemptIn("h", inH, acks[inH])
+		s.do("queue purge q -yes")
+	}
+	failed := func(s jobScript) (letters []any) {
+		for _, group := range []string{"g", "h"} {
+			listing := s.call(http.MethodGet, "/jobs/q", url.Values{"state": {"failed"}, "group": {group}}, nil)
+			for _, job := range listing["jobs"].([]any) {
+				letters = append(letters, job.(members)["deadLetterId"])
+			}
+		}
+		return letters
+	}
+	first.do("queue configure q -create -jobs -yes dedupWindowSeconds=0")
+	first.drain("g")
+	first.drain("h")
+	live(first, "dlq", "completed")
+	live(first, "completed", "dlq")
+	second.importLines(first.do("export"))
+	live(second, "dlq", "dlq")
+	third.importLines(second.do("export"))
+	assert.Equal(t, len(failed(second)), 4)
+	assert.DeepEqual(t, failed(third), failed(second))
+}
+
 func TestAJobTakesNoDeadLetterOfAnEarlierOneInAnImport(t *testing.T) {
 	t.Parallel()
 	from, to := jobScript{newTestBroker(t)}, jobScript{newTestBroker(t)}

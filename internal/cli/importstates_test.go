@@ -41,15 +41,20 @@ func (s jobScript) push(id string, more members) (status any) {
 	return results[0]["status"]
 }
 
-// attempt pops the next job, writes to its log, and acks it.
+// attempt pops the next job of the group g, writes to its log, and acks it.
 func (s jobScript) attempt(status string, ack members) {
 	s.Helper()
-	query := url.Values{"consumerGroup": {"g"}, "subscriptionMode": {"all"}, "batch": {"1"}}
+	s.attemptIn("g", status, ack)
+}
+
+func (s jobScript) attemptIn(group, status string, ack members) {
+	s.Helper()
+	query := url.Values{"consumerGroup": {group}, "subscriptionMode": {"all"}, "batch": {"1"}}
 	m := s.call(http.MethodGet, "/pop/queue/q", query, nil)["messages"].([]any)[0].(members)
 	job := "/jobs/q/" + m["transactionId"].(string)
 	s.call(http.MethodPost, job+"/log", nil, members{"leaseId": m["leaseId"], "lines": []string{"will be " + status}})
 	s.call(http.MethodPost, job+"/progress", nil, members{"leaseId": m["leaseId"], "progress": 50})
-	body := members{"status": status, "consumerGroup": "g"}
+	body := members{"status": status, "consumerGroup": group}
 	for _, name := range []string{"transactionId", "partitionId", "leaseId"} {
 		body[name] = m[name]
 	}

@@ -82,11 +82,14 @@ func (r *reader) knownByID(job outcome.Job, owner *idOwner) state.Address {
 		letters, ready := r.Lookup.DeadLetters(p, job.ID)
 		r.Needs(ready)
 		for _, letter := range letters {
-			if one := outcome.JobAt(p, letter.Offset, job.ID); !r.hasMessage(one) {
-				dead = append(dead, one.At)
-				for _, group := range [...]string{letter.Group, ""} {
-					owner.serials[jobInGroup{one.At, group}] = serialOf(letter)
-				}
+			one := outcome.JobAt(p, letter.Offset, job.ID)
+			if r.hasMessage(one) {
+				continue
+			}
+			dead = append(dead, one.At)
+			if g := r.queue.Groups[letter.Group]; g == nil || r.isLetterOf(g, p, letter, one) { // or it has a serial
+				owner.serials[jobInGroup{one.At, letter.Group}] = serialOf(letter)
+				owner.serials[jobInGroup{at: one.At}] = serialOf(letter)
 			}
 		}
 	}
