@@ -235,7 +235,7 @@ var simMutants = []simMutant{
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{
 		{"../broker/riders.go", "planned.Add(rows, rows.Bytes)", `rows = nil
-			defer func() { if err == nil { _, err = b.KV(ctx, tenant, riders.KV) } }()`},
+			defer func() { if err == nil { _, err = b.KV.Run(ctx, tenant, riders.KV) } }()`},
 	}},
 }
 
