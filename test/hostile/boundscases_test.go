@@ -366,7 +366,11 @@ func (s *loadedBroker) adminCases() []boundsCase {
 			_ = json.Unmarshal(answer.body, &begun) //nolint:errcheck // the request then fails
 			return boundsRequest{queue + "/erasures/" + begun.Erasure, nil, `"done":`, 1}
 		}},
-		fixed("POST /api/v1/resources/queues/{queue}/purge", "all partitions", "fan", `{}`, fmt.Sprintf(`"partitions":%d`, s.fan), 1),
+		{route: "POST /api/v1/resources/queues/{queue}/purge", form: "all partitions", prepare: func() boundsRequest {
+			s.fill(s.fan, func(i int) string { return tinyItem("fan", i) })
+			purged := fmt.Sprintf(`"partitions":%d`, s.fan)
+			return boundsRequest{"/api/v1/resources/queues/fan/purge", []byte(`{}`), purged, 1}
+		}},
 		{route: "DELETE " + group + "/queues/{queue}", form: "all partitions", prepare: func() boundsRequest {
 			s.pop("wide", "consumerGroup=w3&subscriptionMode=all")
 			return boundsRequest{"/api/v1/consumer-groups/w3/queues/wide", nil, fmt.Sprintf(`"deletedPartitions":%d,`, s.wide), 1}

@@ -163,4 +163,10 @@ func (s *loadedBroker) leaseScratch(n int) (acks []string) {
 	return acks
 }
 
-func (s *loadedBroker) dropScratch() { s.must(200, "DELETE", "/api/v1/resources/queues/scratch", "") }
+// dropScratch also turns encryption off, which the broker remembers for the name of a deleted queue.
+func (s *loadedBroker) dropScratch() {
+	const queue = "/api/v1/resources/queues/scratch"
+	s.must(200, "DELETE", queue, "")
+	s.must(200, "POST", "/api/v1/configure", `{"queue":"scratch","options":{"encryptionEnabled":false}}`)
+	s.must(200, "DELETE", queue, "")
+}

@@ -16,7 +16,7 @@ func (s *loadedBroker) holdRun(payload string) (head string) {
 
 func (s *loadedBroker) stepCases() []boundsCase {
 	const one = "/api/v1/jobs/{queue}/{txn}"
-	children, events := min(s.items, 10_000), min(s.batch, 10_000)
+	children, events := min(s.items, 10_000), min(s.batch, 9000) // events may fill nine tenths of a journal
 	value, payload := textOf(min(s.bytes, 256<<10)-2), textOf(min(s.bytes, mebi)-1000)
 	onRun := func(route, form, payload string, prepare func(head string) boundsRequest) boundsCase {
 		return boundsCase{route: route, form: form, after: s.dropScratch, prepare: func() boundsRequest {
@@ -33,7 +33,7 @@ func (s *loadedBroker) stepCases() []boundsCase {
 			s.must(200, "POST", stepsOf+"/events", body)
 		}
 	}
-	const largest, onePage = 15 * mebi, mebi / 2
+	const largest, onePage = 14 * mebi, mebi / 2
 	runs := min(s.batch, 1000)
 	imported := listOf(`{"queue":"scratch","runs":`, runs, func(i int) string {
 		const at, id = `"2099-01-01T00:00:00Z"`, `"00000000-0000-7000-8000-%012d"`

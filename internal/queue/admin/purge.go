@@ -88,6 +88,9 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 				sum.Partitions++
 			}
 			sum.Messages += int64(start - p.Start)
+			if x.req.DryRun {
+				continue
+			}
 			if len(p.Cold()) > 0 {
 				rec.Add(&state.ObjectsPurged{Partition: p.ID, Below: start})
 			}
