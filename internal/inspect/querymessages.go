@@ -269,7 +269,7 @@ func (svc *Queries) findMessage(lookup *store.IDLookup, messages *store.MessageL
 	if !ready || !svc.readNewest(messages, letters, d) {
 		return nil, false
 	}
-	v, ready := svc.statusOf(lookup, p, "")
+	v, ready := svc.statusOf(lookup, p, "", nil)
 	if !ready {
 		return nil, false
 	}

@@ -32,9 +32,11 @@ type statusView struct {
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
 // to the cursor of queue mode, or without one up to that of the slowest group. If only is not
-// empty, that group alone counts.
-func (svc *Queries) statusOf(lookup *store.IDLookup, p *state.Partition, only string) (v statusView, ready bool) {
-	v, ready = statusView{partition: p, now: svc.engine.Now()}, true
+// empty, that group alone counts. The view may overwrite spare.
+func (svc *Queries) statusOf(
+	lookup *store.IDLookup, p *state.Partition, only string, spare []progress,
+) (v statusView, ready bool) {
+	v, ready = statusView{partition: p, now: svc.engine.Now(), deciding: spare[:0]}, true
 	queueMode := p.Queue.Groups[state.QueueMode]
 	for g := range p.Queue.ActiveGroups {
 		if only != "" && g.Name != only {
@@ -97,7 +99,7 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 			next = max(next, at)
 		}
 	}
-	for _, s := range slices.Concat(v.deciding, v.leased) {
+	edgesOf := func(s *progress) {
 		edge(s.Next - 1)
 		edge(s.Untouched() - 1)
 		edge(s.held.to)
@@ -112,6 +114,11 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 		for _, done := range all[max(i-1, 0):min(i+1, len(all))] { // the ranges next to off
 			edge(done.Last)
 			edge(done.First - 1)
+		}
+	}
+	for _, groups := range [...][]progress{v.deciding, v.leased} {
+		for i := range groups {
+			edgesOf(&groups[i])
 		}
 	}
 	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {

@@ -24,6 +24,7 @@ type pageSearch struct {
 	heads headHeap
 	skip  int
 	page  []messageRef
+	spare []progress // see statusOf
 
 	// Set only for a search, which takes one page after another from the same merge.
 	searching bool
@@ -295,10 +296,10 @@ func (s *pageSearch) step(lookup *store.IDLookup, p *state.Partition) (ready boo
 	return true
 }
 
-// statusOf is Queries.statusOf plus the dead letters found.
+// statusOf is Queries.statusOf plus the dead letters found. The view is valid until the next call.
 func (s *pageSearch) statusOf(lookup *store.IDLookup, p *state.Partition) (statusView, bool) {
-	v, ready := s.svc.statusOf(lookup, p, s.group)
-	v.dead = s.dead
+	v, ready := s.svc.statusOf(lookup, p, s.group, s.spare)
+	v.dead, s.spare = s.dead, v.deciding
 	return v, ready
 }
 
