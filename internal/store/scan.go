@@ -174,3 +174,8 @@ func MatchQueues(name *string, namespace, task string) func(*state.Queue) bool {
 
 // BulkScanStep is how many partitions or dead letters one record of a bulk change covers.
 const BulkScanStep = 4096
+
+// BulkStepFor is how many partitions of the queue one record may change for all of its groups.
+func BulkStepFor(q *state.Queue) int {
+	return min(ScanStep, max(1, BulkScanStep/max(1, len(q.Groups))))
+}

@@ -3,6 +3,7 @@ package outcome
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"queend"
 	"queend/internal/engine"
@@ -87,9 +88,13 @@ type finisher struct {
 	ranges         [Suspended + 1]*rangeWriter // by kind
 }
 
+// finishers are reused, because a seek or a purge needs one for each partition and group.
+var finishers = sync.Pool{New: func() any { return new(finisher) }}
+
 func newFinisher(w Writer, s *Step) *finisher {
 	slices.SortStableFunc(s.Own, func(a, b Entry) int { return cmp.Compare(a.At.Offset, b.At.Offset) })
-	f := &finisher{w: w, Step: *s, own: s.Own, unmatched: s.Unmatched}
+	f := finishers.Get().(*finisher)
+	f.w, f.Step, f.own, f.unmatched = w, *s, s.Own, s.Unmatched
 	f.before = delivery.Position{Cursor: s.Before, Committed: s.Before.Committed}
 	f.before.Next = max(s.Before.Committed+1, s.Partition.Start)
 	// Messages that were removed have ended then, but a worker that still holds one may complete it.
@@ -270,13 +275,17 @@ func (f *finisher) addRange(x *Entry) {
 	f.ranges[x.Kind].add(f.w, x)
 }
 
+// flush adds the remaining entries. The finisher cannot be used afterwards.
 func (f *finisher) flush() {
 	for _, rw := range f.ranges {
 		if rw != nil {
 			rw.flush(f.w)
+			*rw = rangeWriter{}
 		}
 	}
 	f.w.Add(f.Own...)
 	f.w.Notify(f.Own...)
 	f.w.Add(f.cancelled...)
+	*f = finisher{ranges: f.ranges}
+	finishers.Put(f)
 }

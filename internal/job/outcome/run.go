@@ -39,9 +39,7 @@ func (w Writer) AddChunk(run *state.Run, j *state.Journal, partition string, ent
 		chunk.Previous = j.Last.Offset
 	}
 	j.Last = *w.nextSlot(partition)
-	w.pushTo(partition, []Entry{chunk}, func(*Entry) []byte {
-		return binary.AppendUvarint(append(make([]byte, 0, 20), run.ID[:]...), uint64(chunk.Index))
-	})
+	w.pushOne(partition, &chunk, binary.AppendUvarint(append(make([]byte, 0, 20), run.ID[:]...), uint64(chunk.Index)))
 }
 
 // IsChunkOf reports whether a decoded entry is a chunk of a run.

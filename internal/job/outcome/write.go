@@ -1,6 +1,8 @@
 package outcome
 
 import (
+	"slices"
+
 	"queend"
 	"queend/internal/disk/codec"
 	"queend/internal/engine"
@@ -45,10 +47,10 @@ func (w Writer) AddRange(kind Kind, p queend.PartitionID, from, end queend.Offse
 
 func (w Writer) addRange(x *Entry) {
 	level := levelOf(x.End - x.At.Offset)
-	entry, last, content := []Entry{*x}, x.End-1, w.rangeContent(x.Kind)
-	w.push(content, entry, func(*Entry) []byte { return blockKey(x.At.Partition, x.At.Offset, level) })
-	if blockOf(last, level) != blockOf(x.At.Offset, level) {
-		w.push(content, entry, func(*Entry) []byte { return blockKey(x.At.Partition, last, level) })
+	partition := state.OutcomePartitionName(w.rangeContent(x.Kind), w.group.Name)
+	w.pushOne(partition, x, blockKey(x.At.Partition, x.At.Offset, level))
+	if last := x.End - 1; blockOf(last, level) != blockOf(x.At.Offset, level) {
+		w.pushOne(partition, x, blockKey(x.At.Partition, last, level))
 	}
 }
 
@@ -94,19 +96,29 @@ func outcomeQueueOptions(o *state.Options) state.Options {
 
 // push appends entries to an outcome partition in one event.
 func (w Writer) push(content string, entries []Entry, key func(*Entry) []byte) {
-	w.pushTo(state.OutcomePartitionName(content, w.group.Name), entries, key)
+	w.beginEvent(state.OutcomePartitionName(content, w.group.Name), len(entries))
+	var body codec.Encoder
+	for i := range entries {
+		w.appendEntry(&body, &entries[i], key(&entries[i]))
+	}
 }
 
-func (w Writer) pushTo(partition string, entries []Entry, key func(*Entry) []byte) {
+// pushOne is push for one entry, and takes the name of the partition.
+func (w Writer) pushOne(partition string, x *Entry, key []byte) {
+	w.beginEvent(partition, 1)
+	w.appendEntry(&codec.Encoder{}, x, key)
+}
+
+func (w Writer) beginEvent(partition string, entries int) {
 	slot := w.nextSlot(partition)
-	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, len(entries))
-	body := codec.Encoder{Buf: make([]byte, 0, 64)} // enough for a range
-	for i := range entries {
-		body.Buf = body.Buf[:0]
-		entries[i].encode(&body, w.version(), w.group.ID)
-		codec.AppendMessage(&w.rec.Encoder, &segment.Message{TxnID: key(&entries[i]), Payload: body.Buf})
-	}
-	slot.Offset += queend.Offset(len(entries))
+	state.AppendPushed(&w.rec.Encoder, slot.Partition, slot.Offset, entries)
+	slot.Offset += queend.Offset(entries)
+}
+
+func (w Writer) appendEntry(body *codec.Encoder, x *Entry, key []byte) {
+	body.Buf = slices.Grow(body.Buf[:0], 64) // enough for a range
+	x.encode(body, w.version(), w.group.ID)
+	codec.AppendMessage(&w.rec.Encoder, &segment.Message{TxnID: key, Payload: body.Buf})
 }
 
 // nextSlot returns where the record's next entry of an outcome partition goes. It creates the queue and the outcome

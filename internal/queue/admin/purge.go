@@ -125,7 +125,7 @@ func (x *purger) partitions() (parts []*state.Partition, next queend.PartitionID
 	}
 	if name := x.req.Partition; name == nil || x.queue.Options.NamesPool(*name) {
 		walk := x.queue.WalkFrom(x.next)
-		parts = x.svc.nextInPool(&walk, store.ScanStepFor(x.queue), name)
+		parts = x.svc.nextInPool(&walk, store.BulkStepFor(x.queue), name)
 		parts = slices.DeleteFunc(parts, x.lacksPrefix)
 		x.found = x.found || name == nil || len(parts) > 0
 		if !walk.Done() {

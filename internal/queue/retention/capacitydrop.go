@@ -76,7 +76,8 @@ func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) 
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}
-	for step := 0; step < dropSteps && b.overflows(); step++ {
+	most := store.BulkStepFor(b.queue)
+	for step := 0; step < dropSteps && len(starts) < most && b.overflows(); step++ {
 		s := b.oldest[0]
 		if _, begun := starts[s.partition.ID]; !begun && !svc.readFailed {
 			// An estimated position would count messages from before a group's start as lost.

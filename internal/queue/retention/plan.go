@@ -28,7 +28,7 @@ func (svc *Service) retainStep(step []queend.PartitionID) error {
 }
 
 // tryStep is one attempt of retainStep. The partitions do not depend on each other, so each hold of the lock commits
-// those that need no further read.
+// those that need no further read, until its record is full.
 func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
 	svc.unfinished = false
@@ -48,7 +48,7 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 		planned := all[:0]
 		step = nil
 		for _, p := range all {
-			if svc.planRetention(&r, now, p) {
+			if r.cursors < store.BulkScanStep && svc.planRetention(&r, now, p) {
 				planned = append(planned, p)
 			} else {
 				step = append(step, p.ID)
@@ -65,6 +65,7 @@ type removal struct {
 	rec, local  *state.Record // for messages and for ids; the same on a single node
 	lookup      *store.IDLookup
 	exactLosses bool
+	cursors     int // the partitions that lose messages, times their groups
 }
 
 // ageLimit names the option that removes a queue's messages whether or not they are consumed.
@@ -117,6 +118,7 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 	if start > p.Start {
 		svc.losses.NoteRemoval(r.lookup, p, start, ageLimit(&p.Queue.Options), r.rec.Timestamp)
 		outcome.Remove(svc.engine, r.rec, p, start, outcome.ByRetention)
+		r.cursors += len(p.Queue.Groups)
 	}
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0
