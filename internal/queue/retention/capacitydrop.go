@@ -76,10 +76,14 @@ func (svc *Capacity) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) 
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}
-	most := store.BulkStepFor(b.queue)
-	for step := 0; step < dropSteps && len(starts) < most && b.overflows(); step++ {
+	for step := 0; step < dropSteps && b.overflows(); step++ {
 		s := b.oldest[0]
-		if _, begun := starts[s.partition.ID]; !begun && !svc.readFailed {
+		_, begun := starts[s.partition.ID]
+		// Each partition adds an end for every group. Smaller steps would split the ranges of interleaved partitions.
+		if !begun && len(starts)*len(b.queue.Groups) >= store.ScanStepCursors {
+			break
+		}
+		if !begun && !svc.readFailed {
 			// An estimated position would count messages from before a group's start as lost.
 			if !delivery.LearnPositions(lookup, s.partition) {
 				break
