@@ -28,7 +28,8 @@ var headlines = []headline{
 		"jobs-node", "bullmq", "msg_per_s", asRate},
 }
 
-// Headlines returns the README's table. It fails unless all its rows were measured at full size, on one build.
+// Headlines returns the README's table. It fails unless all its rows were measured at full size, with one build and on
+// one kind of machine.
 func (d *Data) Headlines() (string, error) {
 	if len(d.Machines) == 0 || slices.ContainsFunc(d.Machines, func(m MachineLine) bool { return m.Quick }) {
 		return "", errors.New("the headlines need a run without -quick")
@@ -45,6 +46,9 @@ func (d *Data) Headlines() (string, error) {
 		first = cmp.Or(first, m)
 		if m.Versions["queend"] != first.Versions["queend"] {
 			return "", errors.New("the headlines need runs of one build of queend")
+		}
+		if m.CPU != first.CPU || m.Cores != first.Cores {
+			return "", errors.New("the headlines need runs on one kind of machine")
 		}
 		ours, err1 := d.Rows[i].value(d.Rows[i].Results[0].Entry, Goal{Metric: h.metric})
 		theirs, err2 := d.Rows[i].value(h.other, Goal{Metric: h.metric})

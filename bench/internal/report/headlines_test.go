@@ -35,6 +35,12 @@ func TestTheHeadlinesAreRoundedAndNeedEveryRow(t *testing.T) {
 	if _, err := d.Headlines(); err == nil {
 		t.Error("runs of two builds have headlines")
 	}
+	for _, other := range []MachineLine{{Cores: 4}, {Cores: 2, CPU: "another"}} {
+		d.Machines[1] = other
+		if _, err := d.Headlines(); err == nil {
+			t.Errorf("runs on two kinds of machine have headlines: %+v", other)
+		}
+	}
 	d.Machines = []MachineLine{{Quick: true}}
 	if _, err := d.Headlines(); err == nil {
 		t.Error("a quick run has headlines")
