@@ -42,9 +42,31 @@ func runRestore(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 		}
 		m["restore_mb_beyond_state"] = load.Round4(m["restore_peak_rss_mb"] - m["rss_mb"])
 		found.Rounds, found.Median = []load.Metrics{m}, m
-		found.Checked, err = b.Verify(ctx, sampleSize(b))
-		return err
+		if found.Checked, err = b.Verify(ctx, sampleSize(b)); err != nil {
+			return err
+		}
+		r.say("waiting for the base")
+		return awaitBase(ctx, func() (samples, error) { return scrapeAll(ctx, b) })
 	})
+}
+
+// awaitBase waits until a restored broker has uploaded the first base of its timeline. That can take longer than a
+// stop allows, and the broker would then exit with an error.
+func awaitBase(ctx context.Context, scrape func() (samples, error)) error {
+	for {
+		all, err := scrape()
+		if err != nil {
+			return err
+		}
+		if at, err := all.value("queend_backup_base_timestamp_seconds"); err != nil || at != 0 {
+			return err
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func measureRestore(ctx context.Context, b *load.Fixture) (load.Metrics, error) {

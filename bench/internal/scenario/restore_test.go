@@ -1,6 +1,8 @@
 package scenario
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -9,6 +11,24 @@ import (
 	"queend/bench/internal/load"
 	"queend/bench/internal/peers"
 )
+
+func TestARestoredBrokerRunsUntilItsBaseIsUploaded(t *testing.T) {
+	const series = "queend_backup_base_timestamp_seconds"
+	scrapes := 0
+	err := awaitBase(t.Context(), func() (samples, error) {
+		scrapes++
+		return samples{series: float64(scrapes / 3)}, nil
+	})
+	if err != nil || scrapes != 3 {
+		t.Errorf("the wait ended after %d scrapes, want 3 (%v)", scrapes, err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	err = awaitBase(ctx, func() (samples, error) { return samples{series: 0}, nil })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("a canceled wait: %v", err)
+	}
+}
 
 func TestThePeakMemoryOfARestoreIsItsOwn(t *testing.T) {
 	large, err := syscall.Mmap(-1, 0, 256<<20, syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
