@@ -41,7 +41,7 @@ func (s jobScript) push(id string, more members) (status any) {
 	return results[0]["status"]
 }
 
-// attempt pops the next job of the group g, writes to its log, and acks it.
+// attempt waits for the next job of the group g, writes to its log, and acks it.
 func (s jobScript) attempt(status string, ack members) {
 	s.Helper()
 	s.attemptIn("g", status, ack)
@@ -49,7 +49,7 @@ func (s jobScript) attempt(status string, ack members) {
 
 func (s jobScript) attemptIn(group, status string, ack members) {
 	s.Helper()
-	query := url.Values{"consumerGroup": {group}, "subscriptionMode": {"all"}, "batch": {"1"}}
+	query := url.Values{"consumerGroup": {group}, "subscriptionMode": {"all"}, "batch": {"1"}, "wait": {"true"}}
 	m := s.call(http.MethodGet, "/pop/queue/q", query, nil)["messages"].([]any)[0].(members)
 	job := "/jobs/q/" + m["transactionId"].(string)
 	s.call(http.MethodPost, job+"/log", nil, members{"leaseId": m["leaseId"], "lines": []string{"will be " + status}})
