@@ -46,9 +46,6 @@ func newQueend(w *Factory, dir string, s load.Shape) (load.System, error) {
 const BeforeName = "queend-before"
 
 func newBefore(w *Factory, dir string, s load.Shape) (load.System, error) {
-	if w.Before == "" {
-		return nil, &load.MissingError{Why: "no other binary is named (-before)"}
-	}
 	then := *w
 	then.Binary = w.Before
 	return makeQueend(&then, dir, s)

@@ -140,3 +140,18 @@ func TestRowsArePickedByName(t *testing.T) {
 		t.Errorf("all rows: %d, %v", len(rows), err)
 	}
 }
+
+func TestARowHasAnOlderBinaryOnlyIfOneIsNamed(t *testing.T) {
+	for _, before := range []string{"", "old/queend"} {
+		r := &runner{rows: "sustained"}
+		r.Before = before
+		rows, err := r.read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		has := slices.ContainsFunc(rows[0].Entries, func(e rowEntry) bool { return e.System == peers.BeforeName })
+		if has != (before != "") {
+			t.Errorf("with -before %q the entries are %v", before, rows[0].Entries)
+		}
+	}
+}

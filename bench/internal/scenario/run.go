@@ -141,6 +141,9 @@ func (r *runner) read() ([]*scenarioFile, error) {
 		if r.systems != "" {
 			f.only(strings.Split(r.systems, ","))
 		}
+		if r.Before == "" {
+			f.Entries = slices.DeleteFunc(f.Entries, func(e rowEntry) bool { return e.System == peers.BeforeName })
+		}
 	}
 	rows = slices.DeleteFunc(rows, func(f *scenarioFile) bool { return len(f.Entries) == 0 })
 	if len(rows) == 0 {
