@@ -60,5 +60,7 @@ func TestARemovalForManyGroupsTakesManyRecords(t *testing.T) {
 
 func TestDroppingManyMessagesOfFewPartitionsTakesNoMoreRecordsThanOne(t *testing.T) {
 	t.Parallel()
-	assert.Equal(t, recordsOfRemoval(t, 30, 20, dropAllButOne), recordsOfRemoval(t, 1, 1, dropAllButOne))
+	one := recordsOfRemoval(t, 1, 1, dropAllButOne)
+	assert.Equal(t, recordsOfRemoval(t, 30, 20, dropAllButOne), one)
+	assert.Equal(t, recordsOfRemoval(t, store.ScanStepCursors/manyGroups, 3, dropAllButOne), one, "a full step")
 }
